@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use crate::bounds::Bounds;
 use crate::nodes::Nodes;
 use crate::scenario::Seconds;
 
@@ -52,18 +53,22 @@ impl Quorum {
     pub fn votes(self, node: usize) -> u32 {
         1 + u32::from(self.heavy == Some(node))
     }
+
+    pub(crate) fn votes_of(self, nodes: Nodes) -> u32 {
+        nodes.iter().map(|node| self.votes(node)).sum()
+    }
 }
 
 /// How the nodes are connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transport {
-    /// One encrypted knet link.
+    /// Encrypted knet.
     Knet,
     /// `udpu`.
     Udpu,
 }
 
-/// The configuration that all nodes share, and their network delays.
+/// The configuration of the nodes, and their network delays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cluster {
     /// The number of nodes.
@@ -72,10 +77,24 @@ pub struct Cluster {
     pub quorum: Quorum,
     /// `totem.transport`.
     pub transport: Transport,
+    /// The number of knet links.
+    pub links: u8,
     /// `totem.token`.
     pub token: Duration,
+    /// `totem.token_coefficient`.
+    pub token_coefficient: Duration,
     /// `evensong.failure_timeout_ms`, which corosync ignores.
     pub failure_timeout: Option<Duration>,
+    /// A node that has another `failure_timeout_ms`.
+    pub own_timeout: Option<(usize, Duration)>,
+    /// Whether the operator wants a node removed that keeps stalling the ring.
+    pub stall_budget: bool,
+    /// `evensong.fast_membership`.
+    pub fast_membership: bool,
+    /// A node that runs corosync, also when the others run evensong.
+    pub corosync: Option<usize>,
+    /// The nodes that a reload has taken out of the nodelist.
+    pub unlisted: Nodes,
     /// A node that is far from the others, and the one-way delay of the packets to and from it.
     pub distant: Option<(usize, Duration)>,
 }
@@ -88,7 +107,14 @@ impl Cluster {
             quorum: Quorum::default(),
             transport: Transport::Knet,
             token: DEFAULT_TOKEN,
+            links: 1,
+            token_coefficient: TOKEN_COEFFICIENT,
             failure_timeout: None,
+            own_timeout: None,
+            stall_budget: false,
+            fast_membership: true,
+            corosync: None,
+            unlisted: Nodes::NONE,
             distant: None,
         }
     }
@@ -108,20 +134,49 @@ impl Cluster {
         self.arbiter().unwrap_or(self.nodes)
     }
 
-    /// Whether these nodes have the votes for quorum. `has_device` says whether the quorum device votes for them. This
-    /// ignores `last_man_standing`, which can lower the real threshold.
-    pub(crate) fn has_quorum(&self, nodes: Nodes, has_device: bool) -> bool {
-        let sum = |nodes: Nodes| nodes.iter().map(|node| self.quorum.votes(node)).sum::<u32>();
-        let votes = sum(nodes) + u32::from(has_device);
-        let total = sum(self.all()) + u32::from(self.quorum.device.is_some());
-        let wins_tie = self.quorum.two_node || self.quorum.auto_tie_breaker && nodes.contains(1);
-        2 * votes > total || 2 * votes == total && wins_tie
+    /// The nodelist.
+    pub fn listed(&self) -> Nodes {
+        self.all() - self.unlisted
     }
 
-    /// The time that corosync needs to remove a silent node: the token timeout plus `consensus`. The token timeout is
+    /// Whether the ring of all nodes uses corosync's membership protocol.
+    pub(crate) fn is_classic(&self) -> bool {
+        !self.fast_membership || self.corosync.is_some()
+    }
+
+    /// The delay that a distant node adds to a path.
+    pub fn distance(&self, from: usize, to: usize) -> Duration {
+        self.distant.filter(|(node, _)| (from == *node) != (to == *node)).map_or(Duration::ZERO, |(_, delay)| delay)
+    }
+
+    /// The time of one rotation in the ring of all nodes, if `hop` is the time from one node to the next.
+    pub(crate) fn rotation(&self, hop: impl Fn(usize, usize) -> Duration) -> Duration {
+        self.all().iter().map(|node| hop(node, node % self.nodes + 1)).sum()
+    }
+
     /// `token`, plus `token_coefficient` for each node beyond the second.
+    pub(crate) fn token_timeout(&self) -> Duration {
+        self.token + self.token_coefficient * self.listed().len().saturating_sub(2) as u32
+    }
+
+    /// The default of `knet_ping_timeout`. Pings are half of it apart.
+    pub(crate) fn ping_timeout(&self) -> Duration {
+        self.token_timeout() / 2
+    }
+
+    /// The time that corosync needs to remove a silent node: the token timeout plus `consensus`.
     pub fn corosync_timeout(&self) -> Duration {
-        with_consensus(self.token + TOKEN_COEFFICIENT * self.nodes.saturating_sub(2) as u32)
+        with_consensus(self.token_timeout())
+    }
+
+    /// The `failure_timeout_ms` in a node's file.
+    pub fn failure_timeout_of(&self, node: usize) -> Option<Duration> {
+        self.own_timeout.filter(|(own, _)| *own == node).map(|(_, timeout)| timeout).or(self.failure_timeout)
+    }
+
+    /// Each node's own *F*.
+    pub(crate) fn failure_timeouts(&self) -> impl Iterator<Item = Duration> + '_ {
+        self.all().iter().map(|node| self.failure_timeout_of(node).unwrap_or_else(|| self.default_failure_timeout()))
     }
 
     /// The failure timeout *F* if `failure_timeout_ms` is not set.
@@ -129,14 +184,20 @@ impl Cluster {
         self.corosync_timeout().min(CAP.max(with_consensus(self.token)))
     }
 
-    /// *F*, the time after which a silent host is removed.
+    /// *F*, the time after which a silent host is removed. A ring uses the highest of its members.
     pub fn failure(&self) -> Duration {
-        self.failure_timeout.unwrap_or_else(|| self.default_failure_timeout())
+        self.failure_timeouts().max().expect("a cluster must have a node")
     }
 
     /// *S*, the time after which a hung daemon on a running host is removed.
     pub fn stall_limit(&self) -> Duration {
         self.failure().max(self.default_failure_timeout())
+    }
+
+    /// The bounds of the contract while the network has no fault.
+    pub fn bounds(&self) -> Bounds {
+        let rotation = self.rotation(|from, to| self.distance(from, to));
+        Bounds { failure: self.failure(), stall_limit: self.stall_limit(), rotation }
     }
 
     /// A time that the contract states for the default *F*, scaled to the configured one.
@@ -170,6 +231,24 @@ impl fmt::Display for Cluster {
         }
         if let Some(timeout) = self.failure_timeout {
             writeln!(f, "failure_timeout {}", Seconds(timeout))?;
+        }
+        if let Some((node, timeout)) = self.own_timeout {
+            writeln!(f, "node {node} has failure_timeout {}", Seconds(timeout))?;
+        }
+        if self.token_coefficient != TOKEN_COEFFICIENT {
+            writeln!(f, "token_coefficient {}", Seconds(self.token_coefficient))?;
+        }
+        if self.links > 1 {
+            writeln!(f, "links {}", self.links)?;
+        }
+        if self.stall_budget {
+            writeln!(f, "stall_budget")?;
+        }
+        if !self.fast_membership {
+            writeln!(f, "fast_membership no")?;
+        }
+        if let Some(node) = self.corosync {
+            writeln!(f, "node {node} runs corosync")?;
         }
         if let Some((node, delay)) = self.distant {
             writeln!(f, "node {node} is {} away", Seconds(delay))?;

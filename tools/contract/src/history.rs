@@ -30,6 +30,8 @@ pub struct Record {
     pub deliveries: Vec<(Duration, usize)>,
     /// The time and the node of each reported departure, even if that node joined again in the same change.
     pub departures: Vec<(Duration, usize)>,
+    /// The nodes to which the daemon has reported the loss of its last knet link.
+    pub lost_links: Nodes,
 }
 
 /// The records of all nodes.
@@ -42,6 +44,25 @@ pub struct History {
     /// A description of the failure, if a daemon crashed or another checker found a broken invariant. The records are
     /// incomplete then.
     pub broken: Option<String>,
+}
+
+impl History {
+    /// The part before this time.
+    pub(crate) fn until(&self, end: Duration) -> History {
+        let mut history = self.clone();
+        for record in &mut history.records {
+            record.views.retain(|view| view.at <= end);
+            record.deliveries.retain(|(at, _)| *at <= end);
+            record.departures.retain(|(at, _)| *at <= end);
+        }
+        history
+    }
+
+    /// The time, the witness and the node of the first departure.
+    pub(crate) fn first_departure(&self) -> Option<(Duration, usize, usize)> {
+        let numbered = (1..).zip(&self.records);
+        numbered.filter_map(|(witness, it)| it.departures.first().map(|(at, node)| (*at, witness, *node))).min()
+    }
 }
 
 /// Lists the views of all nodes in the order of time, without those that were current at the start.

@@ -3,7 +3,7 @@
 //!
 //! A [`Scenario`] is a cluster and a list of timed faults. The simulator or the lab (real daemons in network
 //! namespaces) plays it, and returns a [`History`] of what a client on each node saw: rings, quorum and deliveries.
-//! [`judge`] checks that history against the five properties of the contract, and against the histories of corosync in
+//! [`judge`] checks that history against the six properties of the contract, and against the histories of corosync in
 //! the same scenario.
 //!
 //! This crate does not depend on the core, so that the checks cannot take their limits from the implementation.
@@ -14,34 +14,44 @@
 //! - An *engine* is the daemon under test: evensong, or corosync as the reference.
 //! - *F* is the failure timeout, and *S* the timeout for a hung daemon.
 //! - A *stall* is a period in which a ring delays a message by 0.6 s or more.
-//! - A node has used up its *stall budget* once it has caused three or more stalls that total 20 s.
+//! - If a cluster has a *stall budget*, a node has used it up after three or more stalls that total 20 s.
 //! - A *promise* is a node's timed commitment to a peer not to be quorate in a ring that lacks that peer. A restarted
 //!   daemon honours the promises of its predecessor, which can delay its quorum by up to *F*.
 
+mod bounds;
 mod cluster;
 mod comparison;
 mod conditions;
 mod draw;
+pub mod exceptions;
 mod expectation;
+pub mod frontier;
 mod history;
 pub mod known;
+mod measures;
 mod nodes;
+pub mod parallel;
 mod parse;
 mod properties;
 pub mod rng;
 mod run;
 mod scenario;
+mod search;
+mod state;
 #[cfg(test)]
 mod tests;
 mod verdict;
+mod wire;
 
+pub use bounds::{Bounds, Cause};
 pub use cluster::{Cluster, Quorum, Transport};
-pub use comparison::{summary, Repeats};
-pub use conditions::{Conditions, Health, State};
-pub use draw::draw;
+pub use comparison::Repeats;
 pub use history::{History, Record, View, PROBE_INTERVAL};
+pub use measures::summary;
 pub use nodes::Nodes;
 pub use parse::{parse, scenario_files, ParseError};
-pub use properties::{GAP_MARGIN, OUT_AFTER_CRASH};
-pub use scenario::{Action, Paths, Scenario, Step};
-pub use verdict::{judge, judge_once, judge_reference, Engine, Property, Violation};
+pub use scenario::{Action, Edit, Limit, Paths, Scenario, Step};
+pub use search::Search;
+pub use state::{Health, Path, State};
+pub use verdict::{judge, judge_alone, judge_once, judge_reference, Engine, Property, Violation};
+pub use wire::{Packet, Passage, Wire};

@@ -15,7 +15,7 @@ impl Nodes {
 
     /// The set of one node.
     pub fn one(node: usize) -> Nodes {
-        assert!((1..=Nodes::MAX + 1).contains(&node), "there is no node {node}");
+        assert!((1..=u32::BITS as usize).contains(&node), "there is no node {node}");
         Nodes(1 << (node - 1))
     }
 
@@ -51,7 +51,7 @@ impl Nodes {
 
     /// The nodes in ascending order.
     pub fn iter(self) -> impl Iterator<Item = usize> + Clone {
-        (1..=Nodes::MAX + 1).filter(move |node| self.contains(*node))
+        (1..=(u32::BITS - self.0.leading_zeros()) as usize).filter(move |node| self.contains(*node))
     }
 
     /// All ordered pairs, including those of a node with itself.

@@ -1,18 +1,21 @@
 //! The parser for scenario files. `docs/CONTRACT.md` describes their format.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::cluster::{Cluster, Quorum, Transport};
-use crate::conditions::State;
 use crate::expectation::{Claim, Expectation};
 use crate::nodes::Nodes;
-use crate::scenario::{Action, Paths, Scenario, Step};
+use crate::scenario::{Action, Edit, Limit, Paths, Scenario, Step};
+use crate::state::State;
 use crate::verdict::Engine;
 
 /// The largest time that a scenario file may contain, in seconds.
 const DAY: f64 = 86_400.0;
+/// The most times that `every` may yield.
+const MOST_REPEATS: u32 = 10_000;
 
 /// An error in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,7 +100,18 @@ impl Parser {
             ["transport", "udpu"] => self.cluster.transport = Transport::Udpu,
             ["token", token] => self.cluster.token = timeout(token)?,
             ["failure_timeout", failure] => self.cluster.failure_timeout = Some(timeout(failure)?),
+            ["node", node, "has", "failure_timeout", failure] => {
+                self.cluster.own_timeout = Some((self.node(node)?, timeout(failure)?));
+            }
+            ["token_coefficient", coefficient] => self.cluster.token_coefficient = time(coefficient)?,
+            ["links", links] => self.cluster.links = within("a number of links", links, 1..=3)? as u8,
+            ["stall_budget"] => self.cluster.stall_budget = true,
+            ["fast_membership", "no"] => self.cluster.fast_membership = false,
+            ["node", node, "runs", "corosync"] => self.cluster.corosync = Some(self.node(node)?),
             _ => return Err(unknown("setting", words)),
+        }
+        if self.cluster.links > 1 && self.cluster.transport != Transport::Knet {
+            return Err("only knet has several links: remove \"links\" or \"transport\"".into());
         }
         let Quorum { two_node, auto_tie_breaker, last_man_standing, device, .. } = self.cluster.quorum;
         if device.is_some() && (two_node || auto_tie_breaker || last_man_standing) {
@@ -109,57 +123,91 @@ impl Parser {
         Ok(())
     }
 
-    /// Reads `TIME...: ACTION`, perhaps followed by `for DURATION`.
+    /// Reads `TIMES: ACTION`, perhaps followed by `for DURATION`.
     fn timed(&self, words: &[&str]) -> Result<Vec<Step>, String> {
-        let times = words.iter().take_while(|word| word.starts_with(|c: char| c.is_ascii_digit())).count();
-        let (times, rest) = words.split_at(times);
-        if times.is_empty() {
-            return Err("write a time in seconds after \"at\"".into());
-        }
-        let (action, lasts) = match *rest {
-            [ref action @ .., "for", lasts] => (self.action(action)?, Some(time(lasts)?)),
-            _ => (self.action(rest)?, None),
+        let (times, rest) = times(words)?;
+        let (actions, lasts) = match *rest {
+            [ref action @ .., "for", lasts] => (self.actions(action)?, Some(time(lasts)?)),
+            _ => (self.actions(rest)?, None),
         };
         let mut steps = Vec::new();
-        for at in times {
-            let at = time(at)?;
-            steps.push(Step { at, action });
-            if let Some(lasts) = lasts {
-                let repair = action.repair().ok_or(format!("\"{action}\" is no fault that can end: remove \"for\""))?;
-                steps.push(Step { at: at + lasts, action: repair });
+        for (at, action) in times.into_iter().flat_map(|at| actions.iter().map(move |action| (at, *action))) {
+            match (lasts, action.repair()) {
+                (None, _) => steps.push(Step { at, action }),
+                (Some(lasts), Some(_)) => steps.extend(action.lasting(at, lasts)),
+                (Some(_), None) => return Err(format!("\"{action}\" is no fault that can end: remove \"for\"")),
             }
         }
         Ok(steps)
     }
 
+    /// An action on a list of nodes gives one action for each.
+    fn actions(&self, words: &[&str]) -> Result<Vec<Action>, String> {
+        let on_node: fn(usize) -> Action = match *words {
+            ["kill", _] => Action::Kill,
+            ["power-off", _] => Action::PowerOff,
+            ["stop", _] => Action::Stop,
+            ["start", _] => Action::Start,
+            ["hang", _] => Action::Hang,
+            ["pause", _] => Action::Pause,
+            ["suspend", _] => Action::Suspend,
+            ["resume", _] => Action::Resume,
+            _ => return Ok(vec![self.action(words)?]),
+        };
+        Ok(list(words[1], self.cluster.nodes)?.iter().map(on_node).collect())
+    }
+
     fn action(&self, words: &[&str]) -> Result<Action, String> {
         let all = Nodes::up_to(self.cluster.hosts());
+        let rate = |word: &str| within("a rate", word, 1..=1_000_000);
         Ok(match *words {
             ["heal"] => Action::Loss(0, Paths::between(all, all)),
-            ["heal", from, way, to] => Action::Loss(0, self.paths(from, way, to)?),
-            ["cut", from, way, to] => Action::Loss(100, self.paths(from, way, to)?),
-            ["lose", percent, from, way, to] => {
-                let number = percent.strip_suffix('%').and_then(|it| it.parse().ok()).filter(|it| *it <= 100);
-                Action::Loss(number.ok_or(format!("write 0% to 100%, not \"{percent}\""))?, self.paths(from, way, to)?)
+            ["heal", ref paths @ ..] => Action::Loss(0, self.paths(paths)?),
+            ["cut", ref paths @ ..] => Action::Loss(100, self.paths(paths)?),
+            ["lose", share, ref paths @ ..] => Action::Loss(percent(share)?, self.paths(paths)?),
+            ["duplicate", share, ref paths @ ..] => Action::Duplicate(percent(share)?, self.paths(paths)?),
+            ["delay", least, "to", most, ..] if time(least)? > time(most)? => {
+                return Err("write the shorter delay first".into())
             }
-            ["kill", node] => Action::Kill(self.node(node)?),
-            ["power-off", node] => Action::PowerOff(self.node(node)?),
-            ["stop", node] => Action::Stop(self.node(node)?),
-            ["start", node] => Action::Start(self.node(node)?),
-            ["hang", node] => Action::Hang(self.node(node)?),
-            ["pause", node] => Action::Pause(self.node(node)?),
-            ["resume", node] => Action::Resume(self.node(node)?),
-            ["remove", node] => Action::Remove(self.node(node)?),
-            _ => return Err(unknown("action", words)),
+            ["delay", least, "to", most, ref paths @ ..] => {
+                Action::Delay(time(least)?, time(most)?, self.paths(paths)?)
+            }
+            ["delay", delay, ref paths @ ..] => Action::Delay(time(delay)?, time(delay)?, self.paths(paths)?),
+            ["queue", ref paths @ ..] => Action::Queue(true, self.paths(paths)?),
+            ["release", ref paths @ ..] => Action::Queue(false, self.paths(paths)?),
+            ["limit", node, "to", to, "kbit/s"] => Action::Limit(self.node(node)?, Some(Limit::Kilobits(rate(to)?))),
+            ["limit", node, "to", to, "packets/s"] => Action::Limit(self.node(node)?, Some(Limit::Packets(rate(to)?))),
+            ["unlimit", node] => Action::Limit(self.node(node)?, None),
+            ["expected_votes", votes, "on", node] => {
+                Action::Override { node: self.node(node)?, votes: within("a number of votes", votes, 1..=100)? }
+            }
+            _ => Action::Reload(self.edit(words)?),
         })
     }
 
-    fn paths(&self, from: &str, way: &str, to: &str) -> Result<Paths, String> {
-        let (from, to) = (self.hosts(from)?, self.hosts(to)?);
-        match way {
-            "-" => Ok(Paths::between(from, to)),
-            ">" => Ok(Paths::one_way(from, to)),
-            _ => Err(format!("write - for both directions or > for one, not \"{way}\"")),
+    fn edit(&self, words: &[&str]) -> Result<Edit, String> {
+        let mut edit = Edit::default();
+        for change in words.split(|word| *word == "and") {
+            match *change {
+                ["reload"] => {}
+                ["remove", nodes] => edit.remove = edit.remove | list(nodes, self.cluster.nodes)?,
+                ["add", nodes] => edit.add = edit.add | list(nodes, self.cluster.nodes)?,
+                ["token", token] => edit.token = Some(timeout(token)?),
+                _ => return Err(unknown("action", change)),
+            }
+        }
+        Ok(edit)
+    }
+
+    fn paths(&self, words: &[&str]) -> Result<Paths, String> {
+        match *words {
+            [from, way, to, "on", "link", link] => {
+                let link = within("a link", link, 0..=u32::from(self.cluster.links) - 1)? as u8;
+                Ok(Paths { link: Some(link), ..self.paths(&[from, way, to])? })
+            }
+            [from, "-", to] => Ok(Paths::between(self.hosts(from)?, self.hosts(to)?)),
+            [from, ">", to] => Ok(Paths::one_way(self.hosts(from)?, self.hosts(to)?)),
+            _ => Err(format!("write - for both directions or > for one, as in \"1 - 2\", not {:?}", words.join(" "))),
         }
     }
 
@@ -188,25 +236,18 @@ impl Parser {
         number(word, self.cluster.nodes)
     }
 
-    /// Parses a comma-separated list of hosts, or `*` for all hosts.
     fn hosts(&self, word: &str) -> Result<Nodes, String> {
-        match word {
-            "*" => Ok(Nodes::up_to(self.cluster.hosts())),
-            _ => word.split(',').map(|word| number(word, self.cluster.hosts())).collect(),
-        }
+        list(word, self.cluster.hosts())
     }
 
     fn finish(mut self, last_line: usize) -> Result<Scenario, ParseError> {
         let end = self.end.ok_or(ParseError { line: last_line, text: "add a line \"end at SECONDS\"".into() })?;
         let mut state = State::new(&self.cluster);
         self.steps.sort_by_key(|(_, step)| step.at);
-        for (index, &(line, step)) in self.steps.iter().enumerate() {
-            let removes_node =
-                |(_, earlier): &(usize, Step)| Some(earlier.action) == step.action.node().map(Action::Remove);
+        for &(line, step) in &self.steps {
             let problem = match state.apply(step) {
-                _ if self.steps[..index].iter().any(removes_node) => "the node has been removed for good".to_owned(),
-                Err(why) => format!("the node {why}"),
-                Ok(()) if step.at > end => "the scenario has ended".to_owned(),
+                Err(why) => why,
+                Ok(()) if step.at > end => "the scenario has ended",
                 Ok(()) => continue,
             };
             return Err(ParseError { line, text: format!("cannot {} at {:?}: {problem}", step.action, step.at) });
@@ -221,9 +262,41 @@ impl Parser {
     }
 }
 
+/// Parses a comma-separated list of hosts, or `*` for all up to `last`.
+fn list(word: &str, last: usize) -> Result<Nodes, String> {
+    match word {
+        "*" => Ok(Nodes::up_to(last)),
+        _ => word.split(',').map(|word| number(word, last)).collect(),
+    }
+}
+
 fn number(word: &str, last: usize) -> Result<usize, String> {
-    let number = word.parse().ok().filter(|number| (1..=last).contains(number));
-    number.ok_or(format!("write a node from 1 to {last}, not {word:?}"))
+    Ok(within("a node", word, 1..=last as u32)? as usize)
+}
+
+fn within(what: &str, word: &str, range: RangeInclusive<u32>) -> Result<u32, String> {
+    let number = word.parse().ok().filter(|number| range.contains(number));
+    number.ok_or(format!("write {what} from {} to {}, not {word:?}", range.start(), range.end()))
+}
+
+fn percent(word: &str) -> Result<u8, String> {
+    let number = word.strip_suffix('%').and_then(|it| it.parse().ok()).filter(|it| *it <= 100);
+    number.ok_or(format!("write 0% to 100%, not {word:?}"))
+}
+
+/// Parses the `TIME...` or `FIRST to LAST every INTERVAL` at the start of `words`, and also returns the other words.
+fn times<'a>(words: &'a [&'a str]) -> Result<(Vec<Duration>, &'a [&'a str]), String> {
+    if let [first, "to", last, "every", interval, rest @ ..] = words {
+        let (first, last, interval) = (time(first)?, time(last)?, time(interval)?);
+        if !(first..first + interval * MOST_REPEATS).contains(&last) {
+            return Err(format!("write times and an interval that give 1 to {MOST_REPEATS} steps"));
+        }
+        return Ok(((0..).map(|count| first + interval * count).take_while(|at| *at <= last).collect(), rest));
+    }
+    match words.iter().take_while(|word| word.starts_with(|c: char| c.is_ascii_digit())).count() {
+        0 => Err("write a time in seconds after \"at\"".into()),
+        count => Ok((words[..count].iter().map(|word| time(word)).collect::<Result<_, _>>()?, &words[count..])),
+    }
 }
 
 fn time(word: &str) -> Result<Duration, String> {

@@ -4,11 +4,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use crate::bounds::{Bounds, Cause};
 use crate::cluster::Cluster;
-use crate::conditions::{Conditions, Faults, State};
+use crate::conditions::{Conditions, Faults};
 use crate::history::{History, Record, View, PROBE_INTERVAL};
-use crate::nodes::Nodes;
-use crate::properties::GAP_MARGIN;
 use crate::scenario::{Action, Scenario};
 
 /// A delay of a message by at least this much is a stall of the ring.
@@ -37,13 +36,26 @@ pub struct Run<'a> {
     pub scenario: &'a Scenario,
     pub cluster: Cluster,
     pub conditions: Conditions,
-    history: &'a History,
+    pub history: &'a History,
+    /// The bounds that the steps lead to, each with the period in which it applies.
+    bounds: Vec<(Period, Bounds)>,
 }
 
 impl<'a> Run<'a> {
     pub fn new(scenario: &'a Scenario, history: &'a History) -> Run<'a> {
         assert_eq!(history.records.len(), scenario.cluster.nodes, "each node must have a record");
-        Run { scenario, cluster: scenario.cluster, conditions: Conditions::of(scenario), history }
+        let (cluster, conditions) = (scenario.cluster, Conditions::of(scenario));
+        let (mut next, mut bounds) = (cluster.bounds(), vec![(Duration::ZERO..Duration::MAX, cluster.bounds())]);
+        for state in conditions.during(Duration::ZERO..scenario.end()) {
+            next.failure = next.failure.max(state.cluster().failure());
+            next.stall_limit = next.stall_limit.max(state.cluster().stall_limit());
+            next.rotation = cluster.rotation(|from, to| state.delay(from, to));
+            if let Some((period, last)) = bounds.last_mut().filter(|(_, last)| *last != next) {
+                period.end = state.since() + last.gap(Cause::Hang);
+                bounds.push((state.since()..Duration::MAX, next));
+            }
+        }
+        Run { scenario, cluster, conditions, history, bounds }
     }
 
     pub fn record(&self, node: usize) -> &'a Record {
@@ -52,6 +64,27 @@ impl<'a> Run<'a> {
 
     pub fn resolution(&self) -> Duration {
         self.history.resolution
+    }
+
+    /// The bounds at a time. A ring can keep an old timeout after a reload, so they follow the longest timeouts so far.
+    /// A delay that has ended counts for as long as any fault can have effects.
+    pub fn bounds(&self, time: Duration) -> Bounds {
+        let valid = self.bounds.iter().filter(|(period, _)| period.contains(&time)).map(|(_, bounds)| *bounds);
+        valid
+            .reduce(|earlier, later| Bounds { rotation: earlier.rotation.max(later.rotation), ..later })
+            .expect("the periods must cover all times")
+    }
+
+    /// The time and the node of each override that lowers the expected votes. votequorum refuses a value below the
+    /// votes that are present.
+    pub fn overrides(&self) -> impl Iterator<Item = (Duration, usize)> + '_ {
+        self.scenario.steps().iter().filter_map(|step| {
+            let Action::Override { node, votes } = step.action else { return None };
+            let (present, listed) =
+                (self.view_at(node, step.at)?.members, self.conditions.at(step.at).cluster().listed());
+            let [present, listed] = [present, listed].map(|nodes| self.cluster.quorum.votes_of(nodes));
+            (present..listed).contains(&votes).then_some((step.at, node))
+        })
     }
 
     pub fn whole(&self) -> Period {
@@ -65,6 +98,28 @@ impl<'a> Run<'a> {
         self.record(node).views.iter().rfind(|view| view.at <= time).filter(|view| view.at >= started)
     }
 
+    /// The view that results from a departure at this time. It can be reported just before or after that departure.
+    pub fn view_after(&self, node: usize, departure: Duration) -> Option<&'a View> {
+        self.record(node).views.iter().skip(1).find(|view| view.at + self.resolution() >= departure)
+    }
+
+    /// The node's last view before it entered the ring of `view`.
+    pub fn view_before(&self, node: usize, view: &View) -> Option<&'a View> {
+        self.record(node).views.iter().rfind(|earlier| earlier.ring < view.ring)
+    }
+
+    /// When `node` last had `other` in its ring and could exchange a packet with it, up to `time`.
+    pub fn last_contact(&self, node: usize, other: usize, time: Duration) -> Duration {
+        let had_contact = |period: &Period| {
+            let state = self.conditions.at(period.start);
+            period.start < time
+                && state.runs(other)
+                && state.loss_between(node, other) < 100
+                && self.view_at(node, period.start).is_some_and(|view| view.members.contains(other))
+        };
+        self.periods().into_iter().rfind(had_contact).map_or(Duration::ZERO, |period| period.end.min(time))
+    }
+
     /// The periods in which neither the conditions nor any view changed.
     pub fn periods(&self) -> Vec<Period> {
         let views = self.history.records.iter().flat_map(|record| &record.views).map(|view| view.at);
@@ -76,10 +131,15 @@ impl<'a> Run<'a> {
         times.windows(2).map(|pair| pair[0]..pair[1]).collect()
     }
 
-    /// The faults that can have caused what happened in a period. A fault can have effects for up to *S* + 2 s, where
-    /// *S* is the timeout for a hung daemon, so faults up to that long before the period count too.
+    /// The period in which faults can have caused what happened in `period`. A fault can have effects for as long as
+    /// the longest gap.
+    pub fn with_lead(&self, period: &Period) -> Period {
+        period.start.saturating_sub(self.bounds(period.end).gap(Cause::Hang))..period.end
+    }
+
+    /// The faults that can have caused what happened in a period.
     pub fn causes(&self, period: &Period) -> Faults {
-        self.conditions.faults(period.start.saturating_sub(self.cluster.stall_limit() + GAP_MARGIN)..period.end)
+        self.conditions.faults(self.with_lead(period))
     }
 
     /// The periods of at least `SHORTEST_STALL` in which `receiver` got no message from `sender`. A period ends early
@@ -128,30 +188,6 @@ impl<'a> Run<'a> {
         stalls.into_iter().max_by_key(length).unwrap_or_default()
     }
 
-    /// Whether a ring has removed one end of a bad link, and the scenario has another fault after the link went bad.
-    /// The effect of that later fault depends on which end was kept, and neither evensong nor corosync can know in
-    /// advance which end is the better one.
-    pub fn has_fault_after_link_choice(&self) -> bool {
-        let mut departures = self.history.records.iter().flat_map(|record| &record.departures);
-        let is_choice = |at: Duration| {
-            self.conditions
-                .during(at.saturating_sub(self.cluster.corosync_timeout())..at)
-                .iter()
-                .any(State::could_keep_either_end)
-        };
-        self.conditions.has_fault_after_choice() && departures.any(|(at, _)| is_choice(*at))
-    }
-
-    /// The time until which a restarted daemon among `nodes` may withhold quorum; zero if none may. A node that is now
-    /// unreachable may still report quorum because it counts on a promise that the daemon made before its restart (see
-    /// "Quorum after a restart" in docs/FAILOVER.md).
-    pub fn promises_end(&self, nodes: Nodes, time: Duration) -> Duration {
-        let state = self.conditions.at(time);
-        let is_partitioned = (self.cluster.all() - nodes).iter().any(|it| !state.in_contact(nodes | Nodes::one(it)));
-        let restarted = nodes.iter().filter_map(|node| state.started(node)).filter(|at| !at.is_zero()).max();
-        restarted.filter(|_| is_partitioned).map_or(Duration::ZERO, |at| at + self.cluster.failure())
-    }
-
     /// The times at which quorate rings removed this node while its daemon still existed. Pacemaker would have fenced
     /// it each time.
     pub fn removals(&self, node: usize) -> Vec<Duration> {
@@ -159,9 +195,13 @@ impl<'a> Run<'a> {
         for witness in self.cluster.all().without(node).iter() {
             let record = self.record(witness);
             for (at, _) in record.departures.iter().filter(|(_, left)| *left == node) {
-                // The view that results from a departure can be reported just before or after that departure, so the
-                // search starts slightly earlier.
-                let next = record.views.iter().find(|view| view.at + self.resolution() >= *at);
+                // A witness that was itself removed, and merges without forming a ring of its own, also reports the
+                // others as left and joined.
+                let is_own_return = |view: &&View| {
+                    view.members.contains(node)
+                        && self.view_before(node, view).is_some_and(|it| it.quorate && !it.members.contains(witness))
+                };
+                let next = self.view_after(witness, *at).filter(|view| !is_own_return(view));
                 let last_seen = record.deliveries.iter().rfind(|(time, from)| *from == node && time < at);
                 let has_same_daemon =
                     self.conditions.daemon_end_time(node, last_seen.map_or(Duration::ZERO, |it| it.0)) > *at;

@@ -1,12 +1,13 @@
 //! A cluster with timed faults. Its `Display` is the text that [`crate::parse()`] reads.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use crate::cluster::Cluster;
-use crate::conditions::State;
 use crate::expectation::Expectation;
 use crate::nodes::Nodes;
+use crate::state::State;
 
 /// The network paths between two sets of hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,33 +18,70 @@ pub struct Paths {
     pub to: Nodes,
     /// Whether the opposite direction is included.
     pub both_ways: bool,
+    /// One knet link, or `None` for all.
+    pub link: Option<u8>,
 }
 
 impl Paths {
     /// Both directions.
     pub fn between(from: Nodes, to: Nodes) -> Paths {
-        Paths { from, to, both_ways: true }
+        Paths { from, to, both_ways: true, link: None }
     }
 
     /// One direction.
     pub fn one_way(from: Nodes, to: Nodes) -> Paths {
-        Paths { from, to, both_ways: false }
+        Paths { from, to, both_ways: false, link: None }
     }
 
-    pub(crate) fn contains(self, from: usize, to: usize) -> bool {
+    /// Both directions between a node and all other hosts.
+    pub fn of(node: usize, cluster: &Cluster) -> Paths {
+        Paths::between(Nodes::one(node), Nodes::up_to(cluster.hosts()).without(node))
+    }
+
+    pub(crate) fn contains(self, from: usize, to: usize, link: u8) -> bool {
         let leads = |from: usize, to: usize| self.from.contains(from) && self.to.contains(to);
-        from != to && (leads(from, to) || self.both_ways && leads(to, from))
+        from != to
+            && self.link.is_none_or(|only| only == link)
+            && (leads(from, to) || self.both_ways && leads(to, from))
     }
 }
 
-/// What happens to the network or to a node.
+/// What a host's port passes per second, in each direction. The number is not 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limit {
+    /// A bandwidth.
+    Kilobits(u32),
+    /// A packet rate.
+    Packets(u32),
+}
+
+/// The changes of one reload.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Edit {
+    /// Stopped nodes that leave the nodelist. That also removes `two_node` from the configuration.
+    pub remove: Nodes,
+    /// Removed nodes that return to the nodelist.
+    pub add: Nodes,
+    /// A new `totem.token`.
+    pub token: Option<Duration>,
+}
+
+/// What happens to the network, a node or the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// These paths lose this percentage of their packets from now on.
     Loss(u8, Paths),
+    /// Each packet is delayed by a random time between these two, so packets can overtake each other.
+    Delay(Duration, Duration, Paths),
+    /// This percentage of the packets arrives twice.
+    Duplicate(u8, Paths),
+    /// Whether packets wait behind other traffic. They leave in order when that ends.
+    Queue(bool, Paths),
+    /// The host's port gets a limit, or loses it.
+    Limit(usize, Option<Limit>),
     /// The daemon is killed, and its host keeps running.
     Kill(usize),
-    /// The host fails silently.
+    /// The host fails silently, and loses its run directory.
     PowerOff(usize),
     /// The daemon is shut down cleanly.
     Stop(usize),
@@ -53,31 +91,53 @@ pub enum Action {
     Hang(usize),
     /// The whole host is paused.
     Pause(usize),
+    /// The whole host is paused and its clock stands still, as in a KVM guest.
+    Suspend(usize),
     /// A hang or pause ends.
     Resume(usize),
-    /// A reload removes this stopped node from the nodelist, and removes `two_node` from the configuration.
-    Remove(usize),
+    /// The configuration changes on all hosts, and the daemons reload it.
+    Reload(Edit),
+    /// An operator sets the expected votes, as with `corosync-quorumtool -e`.
+    Override {
+        /// The node on which the command runs.
+        node: usize,
+        /// The new value.
+        votes: u32,
+    },
 }
 
 impl Action {
-    /// The node whose daemon or host it changes.
-    pub fn node(self) -> Option<usize> {
-        use Action::{Hang, Kill, Loss, Pause, PowerOff, Remove, Resume, Start, Stop};
-        match self {
-            Loss(..) => None,
-            Kill(node) | PowerOff(node) | Stop(node) | Start(node) => Some(node),
-            Hang(node) | Pause(node) | Resume(node) | Remove(node) => Some(node),
-        }
+    /// The action that ends this fault; `None` if it is no fault.
+    pub fn repair(self) -> Option<Action> {
+        let repair = match self {
+            Action::Loss(_, paths) => Action::Loss(0, paths),
+            Action::Delay(.., paths) => Action::Delay(Duration::ZERO, Duration::ZERO, paths),
+            Action::Duplicate(_, paths) => Action::Duplicate(0, paths),
+            Action::Queue(_, paths) => Action::Queue(false, paths),
+            Action::Limit(node, _) => Action::Limit(node, None),
+            Action::Kill(node) | Action::PowerOff(node) | Action::Stop(node) => Action::Start(node),
+            Action::Hang(node) | Action::Pause(node) | Action::Suspend(node) => Action::Resume(node),
+            Action::Start(_) | Action::Resume(_) | Action::Reload(_) | Action::Override { .. } => return None,
+        };
+        (repair != self).then_some(repair)
     }
 
-    /// The action that ends this fault.
-    pub fn repair(self) -> Option<Action> {
-        match self {
-            Action::Loss(1.., paths) => Some(Action::Loss(0, paths)),
-            Action::Kill(node) | Action::PowerOff(node) | Action::Stop(node) => Some(Action::Start(node)),
-            Action::Hang(node) | Action::Pause(node) => Some(Action::Resume(node)),
-            Action::Loss(0, _) | Action::Start(_) | Action::Resume(_) | Action::Remove(_) => None,
-        }
+    /// Whether it changes when packets arrive, which takes a [`Wire`](crate::Wire).
+    pub fn needs_wire(self) -> bool {
+        matches!(self, Action::Delay(..) | Action::Duplicate(..) | Action::Queue(..) | Action::Limit(..))
+    }
+
+    /// The steps of a fault that begins `at` a time and ends after `lasts`.
+    pub fn lasting(self, at: Duration, lasts: Duration) -> [Step; 2] {
+        let repair = self.repair().expect("a temporary fault must have a repair action");
+        [Step { at, action: self }, Step { at: at + lasts, action: repair }]
+    }
+
+    /// The steps of a fault that recurs during a period. The last one is cut short at the end of the period.
+    pub fn recurring(self, period: Range<Duration>, lasts: Duration, calm: Duration) -> Vec<Step> {
+        assert!(!lasts.is_zero(), "a recurring fault must last some time");
+        let starts = (0..).map(|count| period.start + (lasts + calm) * count).take_while(|at| *at < period.end);
+        starts.flat_map(|at| self.lasting(at, lasts.min(period.end - at))).collect()
     }
 }
 
@@ -110,6 +170,29 @@ impl Scenario {
         Scenario { cluster, steps, end, expectations: Vec::new() }
     }
 
+    /// The scenario in which all timeouts, delays and faults are `factor` times as long.
+    pub(crate) fn stretched(&self, factor: u32) -> Scenario {
+        let stretch = |time: Duration| time * factor;
+        let of_node = |(node, time): (usize, Duration)| (node, stretch(time));
+        let cluster = Cluster {
+            token: stretch(self.cluster.token),
+            token_coefficient: stretch(self.cluster.token_coefficient),
+            failure_timeout: self.cluster.failure_timeout.map(stretch),
+            own_timeout: self.cluster.own_timeout.map(of_node),
+            distant: self.cluster.distant.map(of_node),
+            ..self.cluster
+        };
+        let step = |&Step { at, action }: &Step| {
+            let action = match action {
+                Action::Delay(least, most, paths) => Action::Delay(stretch(least), stretch(most), paths),
+                Action::Reload(edit) => Action::Reload(Edit { token: edit.token.map(stretch), ..edit }),
+                other => other,
+            };
+            Step { at: stretch(at), action }
+        };
+        Scenario::new(cluster, self.steps.iter().map(step).collect(), stretch(self.end))
+    }
+
     /// The steps, in order.
     pub fn steps(&self) -> &[Step] {
         &self.steps
@@ -133,7 +216,8 @@ impl fmt::Display for Seconds {
 
 impl fmt::Display for Paths {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {} {}", self.from, if self.both_ways { '-' } else { '>' }, self.to)
+        write!(f, "{} {} {}", self.from, if self.both_ways { '-' } else { '>' }, self.to)?;
+        self.link.map_or(Ok(()), |link| write!(f, " on link {link}"))
     }
 }
 
@@ -143,6 +227,14 @@ impl fmt::Display for Action {
             Action::Loss(0, paths) => write!(f, "heal {paths}"),
             Action::Loss(100, paths) => write!(f, "cut {paths}"),
             Action::Loss(percent, paths) => write!(f, "lose {percent}% {paths}"),
+            Action::Delay(least, most, paths) if least == most => write!(f, "delay {} {paths}", Seconds(*most)),
+            Action::Delay(least, most, paths) => write!(f, "delay {} to {} {paths}", Seconds(*least), Seconds(*most)),
+            Action::Duplicate(percent, paths) => write!(f, "duplicate {percent}% {paths}"),
+            Action::Queue(true, paths) => write!(f, "queue {paths}"),
+            Action::Queue(false, paths) => write!(f, "release {paths}"),
+            Action::Limit(node, Some(Limit::Kilobits(rate))) => write!(f, "limit {node} to {rate} kbit/s"),
+            Action::Limit(node, Some(Limit::Packets(rate))) => write!(f, "limit {node} to {rate} packets/s"),
+            Action::Limit(node, None) => write!(f, "unlimit {node}"),
             Action::Kill(node) => write!(f, "kill {node}"),
             Action::PowerOff(node) => write!(f, "power-off {node}"),
             Action::Stop(node) => write!(f, "stop {node}"),
@@ -150,7 +242,14 @@ impl fmt::Display for Action {
             Action::Hang(node) => write!(f, "hang {node}"),
             Action::Pause(node) => write!(f, "pause {node}"),
             Action::Resume(node) => write!(f, "resume {node}"),
-            Action::Remove(node) => write!(f, "remove {node}"),
+            Action::Suspend(node) => write!(f, "suspend {node}"),
+            Action::Override { node, votes } => write!(f, "expected_votes {votes} on {node}"),
+            Action::Reload(Edit { remove, add, token }) => {
+                let lists = [("remove", remove), ("add", add)].into_iter().filter(|(_, nodes)| !nodes.is_empty());
+                let mut changes = Vec::from_iter(lists.map(|(verb, nodes)| format!("{verb} {nodes}")));
+                changes.extend(token.map(|token| format!("token {}", Seconds(token))));
+                f.write_str(&if changes.is_empty() { "reload".to_owned() } else { changes.join(" and ") })
+            }
         }
     }
 }

@@ -3,9 +3,10 @@
 use std::cell::RefCell;
 use std::fmt;
 
-use crate::comparison::{compare, Repeats, Subject};
+use crate::comparison::{compare, Repeats};
 use crate::history::History;
-use crate::properties;
+use crate::measures::Subject;
+use crate::properties::{self, tolerance};
 use crate::run::Run;
 use crate::scenario::Scenario;
 
@@ -18,21 +19,25 @@ pub enum Engine {
     Corosync,
 }
 
-/// The checks that a run can fail: the five properties of the contract, and four other checks.
+/// The checks that a run can fail: the six properties of the contract, and five other checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Property {
+    /// A cluster that is only slow must lose no member, no quorum and no last link.
+    Tolerance,
+    /// A member or a quorum that corosync keeps must be kept.
+    NoNeedlessLoss,
+    /// A node that could stay must be able to join, and soon.
+    Return,
     /// A running node must lose quorum before a quorate ring removes it.
     OneQuorateSide,
     /// A fault may stop delivery among the other nodes only for a bounded time.
     BoundedGap,
-    /// A node that corosync keeps must be kept, and one that keeps stalling the ring must be removed.
-    NoNeedlessRemoval,
-    /// A node that has contact again must rejoin soon.
-    NoNeedlessAbsence,
     /// Nodes on one side of a split must never see each other leave.
     GroupsStayTogether,
-    /// Losses of quorum, the time without quorum and gaps in delivery must be no worse than on corosync.
-    WorseThanCorosync,
+    /// With a stall budget, a node that keeps stalling the ring must be removed.
+    StallBudget,
+    /// Longer timeouts must not cause a removal.
+    LongerTimeouts,
     /// The scenario's `expect` lines for evensong must hold.
     Expectation,
     /// No other checker may fail, and no daemon may crash.
@@ -53,31 +58,51 @@ pub struct Violation {
 
 /// Applies all checks. `play` gets an engine and a run number, and should vary the run's timing with that number.
 pub fn judge(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
-    judge_by(scenario, Subject::all(scenario), repeats, play)
+    judge_by(scenario, Subject::all, repeats, play)
 }
 
-/// Applies the checks that need only a single run of evensong, and one comparison with corosync: how long both sides of
-/// a split were quorate. Only that comparison can cause further runs.
+/// Applies the checks that need only a single run of evensong. It plays further runs only if that one exceeds a bound
+/// which the contract raises to corosync's.
 pub fn judge_once(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
-    judge_by(scenario, Vec::from_iter(Subject::overlap(scenario)), repeats, play)
+    judge_by(scenario, Subject::bounded, repeats, play)
+}
+
+/// Applies the checks that do not refer to corosync to one run of an engine. corosync owes only tolerance and the
+/// scenario's expectations.
+pub fn judge_alone(scenario: &Scenario, engine: Engine, history: &History) -> Vec<Violation> {
+    let is_reference = engine == Engine::Corosync;
+    let violation = |property: Property, text: String| Violation {
+        property: if is_reference { Property::Reference } else { property },
+        text,
+    };
+    if let Some(text) = &history.broken {
+        return vec![violation(Property::Invariant, text.clone())];
+    }
+    let run = Run::new(scenario, history);
+    let mut violations = match engine {
+        Engine::Evensong => properties::check(&run),
+        Engine::Corosync => Vec::from_iter(tolerance::check(&run).map(|text| violation(Property::Tolerance, text))),
+    };
+    let unmet = scenario.expectations.iter().filter_map(|expectation| expectation.check(&run, engine));
+    violations.extend(unmet.map(|text| violation(Property::Expectation, text)));
+    violations
 }
 
 fn judge_by(
     scenario: &Scenario,
-    subjects: Vec<Subject>,
+    subjects: fn(&Run<'_>) -> Vec<Subject>,
     repeats: Repeats,
     mut play: impl FnMut(Engine, u32) -> History,
 ) -> Vec<Violation> {
     let history = play(Engine::Evensong, 0);
-    if let Some(text) = history.broken {
-        return vec![Violation { property: Property::Invariant, text }];
+    let mut violations = judge_alone(scenario, Engine::Evensong, &history);
+    if history.broken.is_some() {
+        return violations;
     }
     let (run, play) = (Run::new(scenario, &history), RefCell::new(play));
-    let mut violations = properties::check(&run);
-    violations.extend(unmet(&run, Engine::Evensong, Property::Expectation));
     let again = |number: u32| play.borrow_mut()(Engine::Evensong, number);
     let reference = |number: u32| play.borrow_mut()(Engine::Corosync, number);
-    violations.extend(compare(&run, subjects, repeats, again, reference));
+    violations.extend(compare(&run, subjects(&run), repeats, again, reference));
     violations
 }
 
@@ -85,20 +110,16 @@ fn judge_by(
 /// itself. `play` gets a different number for each run.
 pub fn judge_reference(scenario: &Scenario, repeats: Repeats, mut play: impl FnMut(u32) -> History) -> Vec<Violation> {
     let history = play(0);
-    if let Some(text) = history.broken {
-        return vec![Violation { property: Property::Reference, text }];
+    let violations = judge_alone(scenario, Engine::Corosync, &history);
+    if history.broken.is_some() {
+        return violations;
     }
     let (run, play) = (Run::new(scenario, &history), RefCell::new(play));
     let again = |number: u32| play.borrow_mut()(2 * number);
     let reference = |number: u32| play.borrow_mut()(2 * number + 1);
-    let alarms = compare(&run, Subject::all(scenario), repeats, again, reference).into_iter();
+    let alarms = compare(&run, Subject::all(&run), repeats, again, reference).into_iter();
     let alarms = alarms.map(|alarm| Violation { property: Property::Reference, ..alarm });
-    unmet(&run, Engine::Corosync, Property::Reference).into_iter().chain(alarms).collect()
-}
-
-fn unmet(run: &Run<'_>, engine: Engine, property: Property) -> Vec<Violation> {
-    let texts = run.scenario.expectations.iter().filter_map(|expectation| expectation.check(run, engine));
-    texts.map(|text| Violation { property, text }).collect()
+    violations.into_iter().chain(alarms).collect()
 }
 
 impl fmt::Display for Engine {
@@ -115,10 +136,12 @@ impl fmt::Display for Property {
         f.write_str(match self {
             Property::OneQuorateSide => "one-quorate-side",
             Property::BoundedGap => "bounded-gap",
-            Property::NoNeedlessRemoval => "no-needless-removal",
-            Property::NoNeedlessAbsence => "no-needless-absence",
+            Property::Tolerance => "tolerance",
+            Property::NoNeedlessLoss => "no-needless-loss",
+            Property::Return => "return",
             Property::GroupsStayTogether => "groups-stay-together",
-            Property::WorseThanCorosync => "worse-than-corosync",
+            Property::StallBudget => "stall-budget",
+            Property::LongerTimeouts => "longer-timeouts",
             Property::Expectation => "expectation",
             Property::Invariant => "invariant",
             Property::Reference => "reference",

@@ -99,6 +99,10 @@ pub struct Host {
     pub daemon: Option<Box<Daemon>>,
     /// The version of its configuration file, or 0 if the file sets no version.
     pub config_version: u64,
+    /// The `failure_timeout_ms` in its file, if that differs from the other hosts'.
+    pub failure_timeout: Option<u32>,
+    /// Whether a scenario has changed its file since the daemon read it.
+    pub is_file_edited: bool,
     /// The ring sequence number on its disk.
     pub stored: u64,
     /// The highest expected votes on its disk.
@@ -115,6 +119,8 @@ pub struct Host {
     pub frozen_until: u64,
     /// When a daemon last ended.
     pub ended_at: Option<u64>,
+    /// When the host last lost power under a running daemon.
+    pub lost_power_at: Option<u64>,
     /// What a cleanly stopped daemon saved for its successor: the host's clock reading at the stop, and the daemon's
     /// promises not to remove other nodes yet.
     pub saved_promises: Option<(Instant, Inherited)>,
@@ -187,6 +193,8 @@ impl Host {
             life: 0,
             daemon: None,
             config_version: 0,
+            failure_timeout: None,
+            is_file_edited: false,
             stored: 0,
             votes: 0,
             clock,
@@ -195,6 +203,7 @@ impl Host {
             paused_until: None,
             frozen_until: 0,
             ended_at: None,
+            lost_power_at: None,
             saved_promises: None,
             slow,
             plain: false,

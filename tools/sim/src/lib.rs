@@ -63,3 +63,8 @@ pub mod workload;
 pub mod world;
 
 pub use evensong_contract::rng;
+
+/// A time of the contract in the simulator's unit.
+pub(crate) fn nanos(time: std::time::Duration) -> u64 {
+    time.as_nanos() as u64
+}

@@ -112,11 +112,18 @@ impl World {
     /// Kills a daemon, but not its sentinel. Returns false if the host has no daemon.
     pub fn crash(&mut self, at: usize) -> bool {
         Sentinel::on_exit(self, at);
-        self.power_off(at)
+        self.kill(at)
     }
 
     /// Kills a daemon and its sentinel. Returns false if the host has no daemon.
     pub fn power_off(&mut self, at: usize) -> bool {
+        if self.hosts[at].daemon.is_some() {
+            self.hosts[at].lost_power_at = Some(self.now);
+        }
+        self.kill(at)
+    }
+
+    fn kill(&mut self, at: usize) -> bool {
         if self.hosts[at].daemon.is_none() {
             return false;
         }

@@ -1,12 +1,15 @@
-//! The simulator's command line. It runs a range of seeds, and prints each failure with the command that reproduces it.
+//! The simulator's command line. It runs a range of seeds on all cores, and prints each failure with the command that
+//! reproduces it.
 //!
 //! Exit codes: 0 success, 10 an invariant was violated, 11 a run did not settle after its faults, 12 a panic, 13 a seed
 //! gave two different runs, 2 invalid arguments, 1 `--mutations` found a disabled rule that no checker notices.
 
+use std::ops::ControlFlow;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
+use evensong_contract::parallel::{cores, in_order};
 use evensong_sim::contract::suite::Contract;
 use evensong_sim::growth::Growth;
 use evensong_sim::knet::{over_knet, overloaded_by_corosync, KnetOptions};
@@ -56,9 +59,9 @@ struct Args {
     /// Run each seed twice to check determinism.
     #[arg(long)]
     twice: bool,
-    /// Also fail on the kinds of violation that known-faults.txt tolerates.
-    #[arg(long)]
-    strict: bool,
+    /// Has no effect, because every violation fails a run.
+    #[arg(long = "strict", hide = true)]
+    _strict: bool,
     /// Continue after a failed seed.
     #[arg(long)]
     keep_going: bool,
@@ -147,19 +150,25 @@ fn main() -> ExitCode {
     let begun = Instant::now();
     let mut sums = Sums::default();
     let mut code = 0;
-    for seed in (0..args.seeds).map(|n| first.wrapping_add(n)) {
-        if args.time.is_some_and(|seconds| begun.elapsed() >= Duration::from_secs(seconds)) {
-            break;
-        }
-        let failed = run_seed(&args, seed, &mut sums);
-        if failed != 0 {
-            code = failed;
-            sums.failed += 1;
-            if !args.keep_going {
-                break;
+    let has_time = |_: &u64| args.time.is_none_or(|seconds| begun.elapsed() < Duration::from_secs(seconds));
+    let seeds = (0..args.seeds).map(|n| first.wrapping_add(n)).take_while(has_time);
+    in_order(
+        cores(),
+        seeds,
+        |seed| run_seed(&args, seed),
+        |done| {
+            sums.add(&done.report);
+            print_seed(&args, &done);
+            if done.code != 0 {
+                code = done.code;
+                sums.failed += 1;
             }
-        }
-    }
+            match code == 0 || args.keep_going {
+                true => ControlFlow::Continue(()),
+                false => ControlFlow::Break(()),
+            }
+        },
+    );
     let wall = begun.elapsed().as_secs_f64();
     println!(
         "{} seeds, {} failed: {} events, {} deliveries ({:.0} a second), {} configurations, {} daemon starts, \
@@ -188,8 +197,9 @@ fn main() -> ExitCode {
 fn mutations(only: Option<&str>, first: u64, most: u64) -> ExitCode {
     let mut missed = 0;
     let chosen = only.map_or(evensong_core::ring::mutation::Mutation::ALL.to_vec(), |name| vec![rule_named(name)]);
-    for rule in chosen {
-        match evensong_sim::selftest::detect(rule, first, most) {
+    let detect = |rule| (rule, evensong_sim::selftest::detect(rule, first, most));
+    in_order(cores(), chosen.into_iter(), detect, |(rule, caught)| {
+        match caught {
             Some(caught) => {
                 println!("{rule:?}: noticed by seed {} ({} tried): {}", caught.seed, caught.tried, caught.failure);
             }
@@ -198,7 +208,8 @@ fn mutations(only: Option<&str>, first: u64, most: u64) -> ExitCode {
                 println!("{rule:?}: NOT NOTICED in {most} seeds");
             }
         }
-    }
+        ControlFlow::Continue(())
+    });
     ExitCode::from(u8::from(missed > 0))
 }
 
@@ -214,59 +225,68 @@ fn hash_of(text: &str) -> u64 {
     evensong_sim::trace::hash(text.as_bytes()) >> 16
 }
 
-/// Runs one seed and returns its exit code. A failure that corosync's traffic explains is printed, but gives 0.
-fn run_seed(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
+/// A seed that has been run.
+struct Done {
+    seed: u64,
+    options: Options,
+    report: Report,
+    /// The kind of its failure, and a description.
+    failure: Option<(&'static str, String)>,
+    /// Its exit code. A failure that corosync's traffic explains gives 0.
+    code: u8,
+}
+
+fn run_seed(args: &Args, seed: u64) -> Done {
     let mut options = Options::draw(seed, args.profile, args.nodes);
     if args.knet && options.knet.is_none() {
         options = over_knet(options, KnetOptions::new(2));
     }
     options.plain_hosts = args.corosync.map_or(options.plain_hosts, Corosync::hosts);
     options.events_max = args.events.unwrap_or(options.events_max);
-    options.strict = args.strict;
     options.wrap = args.wrap.unwrap_or(options.wrap);
     #[cfg(feature = "mutation")]
     if let Some(name) = &args.without {
         options.rule_off = Some(rule_named(name));
     }
+    let lines = args.trace.unwrap_or(0);
+    let report = run::run(options.clone(), lines);
+    let mut code = report.outcome.code();
+    let failure = match &report.outcome {
+        outcome if overloaded_by_corosync(&options, outcome) => {
+            code = 0;
+            let what =
+                "the emulated corosync nodes overload the network, and fail in the same way without evensong nodes";
+            Some(("LIMIT", what.to_owned()))
+        }
+        Outcome::Ok if args.twice => {
+            let again = run::run(options.clone(), lines);
+            ((again.hash, again.events, again.time) != (report.hash, report.events, report.time)).then(|| {
+                code = NOT_DETERMINISTIC;
+                (
+                    "DIFFERENT",
+                    format!("two runs of this seed differ: trace hashes {:x} and {:x}", report.hash, again.hash),
+                )
+            })
+        }
+        Outcome::Ok => None,
+        Outcome::Wrong(wrong) => Some(("WRONG", format!("{:?}: {}", wrong.property, wrong.text))),
+        Outcome::Stuck(text) => Some(("STUCK", text.clone())),
+        Outcome::Crash(text) => Some(("CRASH", text.clone())),
+    };
+    Done { seed, options, report, failure, code }
+}
+
+fn print_seed(args: &Args, Done { seed, options, report, failure, .. }: &Done) {
     if args.verbose || args.seeds == 1 {
         println!("{options:?}");
     }
-    let lines = args.trace.unwrap_or(0);
-    let report = run::run(options.clone(), lines);
-    sums.add(&report);
-    if overloaded_by_corosync(&options, &report.outcome) {
-        print_failure(
-            args,
-            seed,
-            "LIMIT",
-            "the emulated corosync nodes overload the network, and fail in the same way without evensong nodes",
-            &report,
-        );
-        return 0;
+    if let Some((word, what)) = failure {
+        print_failure(args, *seed, word, what, report);
+    } else if args.verbose {
+        let Report { events, delivered, hash, lines, .. } = report;
+        lines.iter().for_each(|line| println!("{line}"));
+        println!("seed {seed}: ok, {events} events, {delivered} deliveries, trace hash {hash:016x}");
     }
-    if args.twice && report.outcome == Outcome::Ok {
-        let again = run::run(options, lines);
-        if (again.hash, again.events, again.time) != (report.hash, report.events, report.time) {
-            let what = format!("two runs of this seed differ: trace hashes {:x} and {:x}", report.hash, again.hash);
-            print_failure(args, seed, "DIFFERENT", &what, &report);
-            return NOT_DETERMINISTIC;
-        }
-    }
-    match &report.outcome {
-        Outcome::Ok => {
-            if args.verbose {
-                let Report { events, delivered, hash, lines, .. } = &report;
-                lines.iter().for_each(|line| println!("{line}"));
-                println!("seed {seed}: ok, {events} events, {delivered} deliveries, trace hash {hash:016x}");
-            }
-        }
-        Outcome::Wrong(wrong) => {
-            print_failure(args, seed, "WRONG", &format!("{:?}: {}", wrong.property, wrong.text), &report)
-        }
-        Outcome::Stuck(text) => print_failure(args, seed, "STUCK", text, &report),
-        Outcome::Crash(text) => print_failure(args, seed, "CRASH", text, &report),
-    }
-    report.outcome.code()
 }
 
 /// Prints the trace, if enabled, and a line with the failure and the command that reproduces it.
@@ -280,9 +300,6 @@ fn print_failure(args: &Args, seed: u64, word: &str, what: &str, report: &Report
     }
     if let Some(profile) = clap::ValueEnum::to_possible_value(&args.profile) {
         command += &format!(" --profile {}", profile.get_name());
-    }
-    if args.strict {
-        command += " --strict";
     }
     if args.knet {
         command += " --knet";

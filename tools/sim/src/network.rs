@@ -4,8 +4,10 @@
 //! in otherwise valid frames only if a run asks for that, because real datagrams carry a checksum.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
+use evensong_contract::{Packet, Passage, Wire};
 use evensong_core::knet::LINKS_MAX;
 use evensong_core::service::capability;
 use evensong_core::wire::frame::{FrameHeader, FrameType, MERGE_DETECT};
@@ -13,8 +15,10 @@ use evensong_core::wire::join::Join;
 use evensong_core::wire::service::{GROUP_HEADER, SERVICE_HEADER};
 use evensong_proto::cursor::Order;
 
+use crate::nanos;
 use crate::queue::{Event, Queue};
 use crate::rng::Rng;
+use crate::shaper::HEADERS;
 
 /// The behaviour of the network in one direction between two hosts. It is not a knet link: over knet, it applies to all
 /// links of the pair. Probabilities are per million frames.
@@ -81,6 +85,8 @@ pub struct Network {
     pub sent_by: Vec<u64>,
     /// The values of `counters.sent` at which to drop a frame, and the time of the first such drop; see `lose_one`.
     lose: (Range<u64>, Option<u64>),
+    /// The network faults of a scenario, and when that scenario began.
+    wire: Option<(Wire, u64)>,
 }
 
 impl Network {
@@ -88,7 +94,19 @@ impl Network {
     pub fn new(hosts: usize, link: Link, rng: Rng) -> Network {
         let pair = Pair { link, ..Pair::default() };
         let (pairs, sent_by) = (vec![pair; hosts * hosts], vec![0; hosts]);
-        Network { hosts, pairs, rng, counters: Counters::default(), sent_by, lose: (0..0, None) }
+        Network { hosts, pairs, rng, counters: Counters::default(), sent_by, lose: (0..0, None), wire: None }
+    }
+
+    /// Adds the network faults of a scenario that begins `now`.
+    pub(crate) fn follow(&mut self, wire: Wire, now: u64) {
+        self.wire = Some((wire, now));
+    }
+
+    /// What the scenario, if any, does to a packet. `None` if the packet is lost.
+    fn passage(&mut self, packet: Packet, now: u64) -> Option<Passage> {
+        let Some((wire, start)) = &mut self.wire else { return Some(Passage::default()) };
+        let now = Duration::from_nanos(now - *start);
+        (!wire.loses(packet, now)).then(|| wire.carry(packet, now))?
     }
 
     /// The direction `from` → `to`.
@@ -155,6 +173,12 @@ impl Network {
         self.counters.sent += 1;
         self.sent_by[from] += 1;
         let loses = self.loses(now);
+        let packet =
+            Packet { from: from + 1, to: to + 1, link: number as u8, bytes: (frame.len() as u64 + HEADERS) as u32 };
+        let Some(passage) = self.passage(packet, now) else {
+            self.counters.lost += 1;
+            return;
+        };
         let pair = &mut self.pairs[from * self.hosts + to];
         if pair.cut {
             self.counters.cut += 1;
@@ -167,7 +191,7 @@ impl Network {
             self.counters.lost += 1;
             return;
         }
-        let mut at = now + link.delay;
+        let mut at = now + nanos(passage.wait) + link.delay;
         if link.jitter > 0 {
             at += rng.below(link.jitter + 1);
         }
@@ -180,6 +204,11 @@ impl Network {
             at = at.max(pair.last[number]);
             pair.last[number] = at;
         }
+        if let Some(delay) = passage.duplicate {
+            self.counters.duplicated += 1;
+            queue.push(at + nanos(delay), Event::Packet { host: to, frame: frame.clone() });
+        }
+        at += nanos(passage.delay);
         if rng.chance(link.duplicate) {
             self.counters.duplicated += 1;
             let again = at + rng.below(link.jitter + link.held_up + 1);

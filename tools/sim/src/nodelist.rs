@@ -29,6 +29,8 @@ impl World {
         let voters = if matches!(self.options.quorum, Rule::Given(_)) { &nodes } else { &all };
         let fast_membership = if host.is_capable() { self.options.totem.fast_membership } else { Some(false) };
         let relay = if host.is_capable() && !self.options.multicast { self.options.totem.relay } else { Some(false) };
+        let failure_timeout = host.failure_timeout.or(self.options.totem.failure_timeout);
+        let totem = TotemOptions { fast_membership, relay, failure_timeout, ..self.options.totem };
         NodeConfig {
             data_path: if self.options.knet.is_some() { DataPath::Probed } else { DataPath::Unicast },
             node: host.id,
@@ -41,7 +43,7 @@ impl World {
             config_version: host.config_version,
             quorum: self.options.quorum.options(voters, host.votes),
             seed: crate::rng::mix(self.options.seed ^ u64::from(host.life) << 32 ^ at as u64),
-            totem: TotemConfig::derive(&TotemOptions { fast_membership, relay, ..self.options.totem }, nodes.len()),
+            totem: TotemConfig::derive(&totem, nodes.len()),
             readers: self.options.readers,
             saf: Default::default(),
             nodes,
@@ -96,9 +98,11 @@ impl World {
             let next_poll_at = self.hosts[at].next_poll(self.now);
             return self.queue.push(next_poll_at, Event::Reread { host: at });
         }
-        if self.lists[at] != self.listed && self.listed[at] {
+        let is_edited = std::mem::take(&mut self.hosts[at].is_file_edited);
+        if (is_edited || self.lists[at] != self.listed) && self.listed[at] {
             self.lists[at] = self.listed.clone();
             let config = self.config_of(at);
+            self.hosts[at].libknet().into_iter().for_each(|links| links.set_token_timeout(config.totem.token.0));
             self.feed(at, Input::Reconfigure(Box::new(config)));
         }
         let now = self.local(at);

@@ -169,6 +169,8 @@ pub struct Options {
     /// Makes this a reference run: all hosts emulate corosync over this transport, including its token retransmit
     /// timing and libknet's link states.
     pub reference: Option<Transport>,
+    /// The number of links in a reference run over knet.
+    pub reference_links: usize,
     /// Every ring's sequence numbers and token hop counters start this far before they wrap; 0: they start at 0.
     pub wrap: u32,
     /// The clients that act at random.
@@ -185,8 +187,6 @@ pub struct Options {
     pub quorum: Rule,
     /// A rule of the protocol that is switched off, for the self-test.
     pub rule_off: Option<Mutation>,
-    /// Whether the known protocol defects, which `known-faults.txt` lists as `tolerated`, also fail the run.
-    pub strict: bool,
 }
 
 /// How many nodes emulate corosync.
@@ -355,6 +355,7 @@ impl Options {
             wiped: 0,
             plain_hosts: 0,
             reference: None,
+            reference_links: 1,
             wrap: 0,
             load: ClientLoad {
                 cpg: 4,
@@ -374,7 +375,6 @@ impl Options {
             plan: None,
             quorum: Rule::None,
             rule_off: None,
-            strict: false,
         }
     }
 }

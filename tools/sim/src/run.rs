@@ -3,12 +3,15 @@
 
 use std::cell::RefCell;
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::time::Duration;
 
+use evensong_contract::{Bounds, Cause};
 use evensong_core::time::Span;
 
-use crate::check::membership::Timeouts;
+use crate::check::membership::bounds;
 use crate::check::{flow, links, Property, Wrong};
 use crate::failover::Trial;
+use crate::nanos;
 use crate::options::{Options, Profile};
 use crate::world::World;
 
@@ -154,13 +157,12 @@ pub fn play(world: &mut World) -> Outcome {
 /// on its host may have promised not to remove that node yet.
 fn promise_wait(world: &World) -> u64 {
     let is_incomplete = world.hosts.iter().any(|host| host.daemon.is_none());
-    let timeouts = Timeouts::of(&world.totem).filter(|_| is_incomplete);
+    let Some(bounds) = bounds(&world.options, &world.totem).filter(|_| is_incomplete) else { return 0 };
     // corosync-qnetd needs 12 s to drop a silent node. With a quorum device, the daemon therefore raises a shortened
     // failure timeout until that timeout and `sync_timeout` add up to 12 s, but not above its default.
     let sync_ms = world.config_of(0).quorum.device.and_then(|device| device.sync_timeout_ms);
-    let needed = sync_ms.map_or(0, |ms| 12_000u64.saturating_sub(ms.into()) * MILLI);
-    let failure = |timeouts: Timeouts| timeouts.failure.max(needed.min(timeouts.stall_limit));
-    timeouts.map_or(0, |timeouts| failure(timeouts) + evensong_contract::GAP_MARGIN.as_nanos() as u64)
+    let needed = Duration::from_millis(sync_ms.map_or(0, |ms| 12_000u64.saturating_sub(ms.into())));
+    nanos(Bounds { failure: bounds.failure.max(needed.min(bounds.stall_limit)), ..bounds }.gap(Cause::Silence))
 }
 
 /// The latest arrival time of any frame sent so far.
@@ -184,11 +186,15 @@ fn last_arrival(world: &World) -> u64 {
 /// node emulates corosync is allowed one round per node.
 pub fn bound(world: &World) -> Span {
     let classic = world.totem.token.0 + world.totem.consensus.0;
-    let (removal, probation) = Timeouts::of(&world.totem).map_or((classic, 0), |timeouts| {
-        (classic.max(timeouts.stall_limit), timeouts.probation(world.checker.most_removals()))
-    });
+    let removal = world.totem.failure.map_or(classic, |config| classic.max(config.stall_limit.0));
+    let probation = if world.checker.most_removals() > 0 { probation(world) } else { 0 };
     let rounds = if world.options.plain_hosts > 0 { world.hosts.len().max(2) as u64 } else { 2 };
     Span(rounds * (removal + 3_000 * MILLI) + probation)
+}
+
+/// The longest time for which the contract lets a removed node wait.
+pub(crate) fn probation(world: &World) -> u64 {
+    bounds(&world.options, &world.totem).map_or(0, |bounds| nanos(bounds.longest_wait()))
 }
 
 /// Stops the clients and waits for the cluster to settle. The ring must form `within` the limit. After that, the wait

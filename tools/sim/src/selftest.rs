@@ -1,7 +1,7 @@
 //! Mutation testing, which shows that the checkers notice a broken protocol. Each protocol rule is disabled in turn,
 //! and some seed must then fail that passes with the rule enabled.
 
-use evensong_contract::Property as Contract;
+use evensong_contract::{Property as Contract, Search};
 use evensong_core::ring::mutation::Mutation;
 
 use crate::check::Property;
@@ -43,10 +43,9 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         Mutation::SafEventsOnce | Mutation::SafMessagesOnce => (&[Profile::Saf], Some(Property::SingleDelivery)),
         Mutation::StepDown => return find_contract_violation(rule, Contract::OneQuorateSide, first, most),
         Mutation::SilentRemoval => return find_contract_violation(rule, Contract::BoundedGap, first, most),
-        Mutation::PromiseWait | Mutation::StallBudget => {
-            return find_contract_violation(rule, Contract::NoNeedlessRemoval, first, most)
-        }
-        Mutation::ShortProbation => return find_contract_violation(rule, Contract::NoNeedlessAbsence, first, most),
+        Mutation::PromiseWait => return find_contract_violation(rule, Contract::NoNeedlessLoss, first, most),
+        Mutation::StallBudget => return find_contract_violation(rule, Contract::StallBudget, first, most),
+        Mutation::ShortProbation => return find_contract_violation(rule, Contract::Return, first, most),
         Mutation::MinorityRing => return find_contract_violation(rule, Contract::GroupsStayTogether, first, most),
         _ => (&[Profile::Mixed, Profile::Lossy, Profile::Partition, Profile::Crash, Profile::Plain], None),
     };
@@ -69,7 +68,7 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
 fn find_contract_violation(rule: Mutation, property: Contract, first: u64, most: u64) -> Option<Caught> {
     (0..most).find_map(|n| {
         let seed = first.wrapping_add(n);
-        let (scenario, with) = suite::drawn(seed);
+        let (scenario, with) = suite::drawn(Search::Faults, seed);
         let violation = |player: Player| suite::check(&scenario, player).into_iter().find(|it| it.property == property);
         let failure = violation(Player { rule_off: Some(rule), ..with })?.to_string();
         violation(with).is_none().then_some(Caught { seed, tried: n + 1, failure })

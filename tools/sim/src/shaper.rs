@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 /// Ethernet, IPv4 and UDP headers.
-const HEADERS: u64 = 42;
+pub(crate) const HEADERS: u64 = 42;
 
 /// The capacity of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

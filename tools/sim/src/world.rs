@@ -16,7 +16,7 @@ use evensong_proto::{Payload, Request};
 
 use crate::check::flow::{self, Auditor, AUDIT_EVERY};
 use crate::check::membership::Membership;
-use crate::check::quorum::OBSERVER;
+use crate::check::quorum::{OBSERVER, OPERATOR};
 use crate::check::{Checker, Property, Wrong};
 use crate::clients::Client;
 use crate::contract::{Libknet, Qnetd, Witness};
@@ -367,6 +367,9 @@ impl World {
         self.flush_knet(at);
         let Some(endpoint) = self.hosts[at].endpoint() else { return };
         while let Some(event) = endpoint.engine.poll_event() {
+            if let (evensong_core::knet::Event::Unreachable(peer), Some(witness)) = (&event, &mut self.witness) {
+                witness.on_unreachable(at, *peer);
+            }
             if self.trace.is_enabled() {
                 self.trace.line(self.now, &format!("{id}: knet: {event:?}"));
             }
@@ -740,7 +743,7 @@ impl World {
                 Ok(())
             }
             Output::ControlEvent { to: OBSERVER, event } => self.saf.on_verdict(at, &event, checker),
-            Output::Reply { client: OBSERVER, .. } => Ok(()),
+            Output::Reply { client: OBSERVER | OPERATOR, .. } => Ok(()),
             _ if Device::receives(&output) => return Device::on_output(self, at, &output),
             Output::Reply { client, reply } => return self.on_reply(at, client, *reply),
             Output::CpgDeliver { to, node, pid, payload }

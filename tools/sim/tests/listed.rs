@@ -1,9 +1,6 @@
-//! Runs the simulator with each line of `seeds.txt`, and checks that each protocol defect that `known-faults.txt`
-//! tolerates still occurs.
+//! Runs the simulator with each line of `seeds.txt`.
 
 use std::process::{Command, Output};
-
-use evensong_contract::known;
 
 /// The exit codes of a broken invariant and of a run that did not settle.
 const FAULTS: [Option<i32>; 2] = [Some(10), Some(11)];
@@ -17,11 +14,11 @@ fn run_lines(first: usize) {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// Runs the simulator with `arguments`. It also passes `flag`, unless the arguments begin with a subcommand.
-fn simulate(flag: &str, arguments: &str) -> Output {
+/// Runs the simulator with `arguments`. It also passes `--keep-going`, unless the arguments begin with a subcommand.
+fn simulate(arguments: &str) -> Output {
     let mut simulator = Command::new(env!("CARGO_BIN_EXE_evensong-sim"));
     simulator
-        .args(arguments.trim_start().starts_with("--").then_some(flag))
+        .args(arguments.trim_start().starts_with("--").then_some("--keep-going"))
         .args(arguments.split_whitespace())
         .output()
         .expect("the simulator starts")
@@ -31,7 +28,7 @@ fn simulate(flag: &str, arguments: &str) -> Output {
 fn problem(line: &str) -> Option<String> {
     assert!(!line.contains("--time"), "a time limit makes the verdict depend on the machine: {line}");
     let known = line.strip_prefix("known ");
-    let done = simulate("--keep-going", known.unwrap_or(line));
+    let done = simulate(known.unwrap_or(line));
     let expectation = match known {
         Some(_) if !FAULTS.contains(&done.status.code()) => "must still fail; if it is fixed, remove \"known\"",
         None if !done.status.success() => "must pass",
@@ -49,14 +46,4 @@ fn odd_lines_of_the_seed_list() {
 #[test]
 fn even_lines_of_the_seed_list() {
     run_lines(1);
-}
-
-#[test]
-fn each_tolerated_fault_still_exists() {
-    for (kind, arguments) in known::read().lines().filter_map(|line| known::entry("tolerated", line)) {
-        let done = simulate("--strict", arguments);
-        let output = String::from_utf8_lossy(&done.stdout);
-        let has_failed = FAULTS.contains(&done.status.code()) && output.contains(&format!("({kind})"));
-        assert!(has_failed, "{kind} no longer occurs with{arguments}; if it is fixed, remove its line\n{output}");
-    }
 }

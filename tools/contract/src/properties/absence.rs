@@ -1,34 +1,41 @@
-//! The property "no needless absence": a node that has two-way contact with all members rejoins within 3 s.
+//! The property "return": on a LAN, a node that has two-way contact with all members is back within 3 s, and an
+//! operator's override acts at once. The `comparison` module checks the return on other networks, and after a boot.
 //!
-//! A node that has used up its stall budget (three or more stalls of the ring that total 20 s) may be kept out until it
-//! has had contact for 15 s. No node may be kept waiting if the ring needs its vote for quorum, or is about to need it.
+//! A node that has used up a stall budget may be kept out until it has had contact for 15 s. No node may be kept
+//! waiting if the ring needs its vote for quorum, or is about to need it.
 
 use std::time::Duration;
 
-use super::removal::has_used_up_budget;
-use super::GAP_MARGIN;
+use super::budget::has_used_up_budget;
+use crate::exceptions::{is_removed_again, promises_end};
 use crate::history::View;
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
-
-/// A node must have rejoined after this much contact.
-pub const BACK_WITHIN: Duration = Duration::from_secs(3);
-/// The same for a node that has used up its stall budget.
-pub const LONGEST_WAIT: Duration = Duration::from_secs(15);
 
 pub fn check(run: &Run<'_>) -> Option<String> {
     let periods = run.periods();
     let mut pairs = run.cluster.all().pairs().filter(|(member, node)| member != node);
     let late = pairs.find_map(|(member, node)| check_pair(run, &periods, member, node));
     late.or_else(|| run.cluster.all().iter().find_map(|node| check_quorum(run, node)))
+        .or_else(|| run.overrides().find_map(|(at, node)| check_override(run, node, at)))
+}
+
+/// Checks that an override gives quorum at once to a ring that is undisturbed and then has the votes.
+fn check_override(run: &Run<'_>, node: usize, at: Duration) -> Option<String> {
+    let (ring, due) = (run.view_at(node, at)?.members, at + run.bounds(at).at_once() + run.resolution());
+    let applies = due < run.scenario.end()
+        && run.conditions.at(due).has_quorum(ring, false)
+        && run.conditions.during(at..due).iter().all(|state| state.in_contact(ring));
+    (applies && !run.view_at(node, due)?.quorate)
+        .then(|| format!("node {node} has no quorum at {}, despite the override at {}", seconds(due), seconds(at)))
 }
 
 /// Finds a loss of quorum that a node's ring would have avoided by admitting nodes that were already waiting.
 fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
     // Clusters with a quorum device are exempt, because the device takes its own time to move its vote.
-    let losses = run.losses_of_quorum(node).into_iter().filter(|_| run.cluster.quorum.device.is_none());
-    losses.filter(|loss| loss.start > BACK_WITHIN).find_map(|loss| {
-        let since = loss.start - BACK_WITHIN;
+    let mut losses = run.losses_of_quorum(node).into_iter().filter(|_| run.cluster.quorum.device.is_none());
+    losses.find_map(|loss| {
+        let since = loss.start.checked_sub(run.bounds(loss.start).back())?;
         let before = run.view_at(node, since).filter(|view| view.quorate)?;
         let after = run.view_at(node, loss.end).filter(|view| view.quorate)?;
         let newcomers = after.members - before.members;
@@ -36,18 +43,11 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
         let is_avoidable = !newcomers.is_empty()
             && newcomers.iter().all(is_waiting)
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
-            && !after.members.iter().any(|member| may_have_old_promises(run, member, loss.start));
+            && promises_end(run, newcomers, loss.start) <= loss.start;
         is_avoidable.then(|| {
             format!("node {node} loses quorum at {}, although nodes {newcomers} were reachable", seconds(loss.start))
         })
     })
-}
-
-/// Whether a node's previous daemon has ended so recently that its promises (see the crate documentation) can still be
-/// valid.
-fn may_have_old_promises(run: &Run<'_>, node: usize, time: Duration) -> bool {
-    let since = time.saturating_sub(run.cluster.failure() + GAP_MARGIN);
-    run.conditions.during(since..time).windows(2).any(|pair| pair[0].runs(node) && pair[1].started(node).is_none())
 }
 
 /// Checks the time for which `node` is missing from the ring of `member`.
@@ -76,7 +76,12 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
             let is_quorate = run.view_at(node, period.start).is_some_and(|own| own.quorate);
             has_used_up_budget(run, node, period.start) || is_quorate && has_used_up_budget(run, member, period.start)
         };
-        let is_late = inquorate_time > BACK_WITHIN || total > LONGEST_WAIT || undisturbed > BACK_WITHIN && !may_wait();
+        let bounds = run.bounds(period.start);
+        let has_waited = total > bounds.longest_wait() || undisturbed > bounds.back() && !may_wait();
+        // After a second removal the bound is corosync's time, which is far below this one.
+        let is_excused =
+            || total <= bounds.longest_wait() + bounds.stall_limit && is_removed_again(run, node, period.start);
+        let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
         if is_late {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
@@ -101,11 +106,10 @@ fn can_join(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> bool {
     run.conditions.at(time).in_contact(ring.members | Nodes::one(node) | companions)
 }
 
-/// The part of `period` in which a ring without quorum may be waiting for old promises to expire. Those are the
-/// promises that a restarted daemon has inherited from its predecessor.
+/// The part of `period` in which a ring without quorum may be waiting for promises to expire.
 fn promise_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
     match ring.quorate {
         true => Duration::ZERO,
-        false => overlap(period, &(Duration::ZERO..run.promises_end(ring.members | Nodes::one(node), period.start))),
+        false => overlap(period, &(Duration::ZERO..promises_end(run, ring.members | Nodes::one(node), period.start))),
     }
 }

@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
-use super::GAP_MARGIN;
-use crate::conditions::State;
+use crate::exceptions::{either_end, is_interrupted_ring, parting_keeps_quorum};
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Run};
+use crate::state::{Path, State};
 
 /// Cuts that happen within this time of each other count as one split.
 const ONE_SPLIT: Duration = Duration::from_millis(100);
@@ -16,7 +16,11 @@ const ONE_SPLIT: Duration = Duration::from_millis(100);
 pub fn check(run: &Run<'_>) -> Option<String> {
     run.cluster.all().iter().find_map(|witness| {
         let mut departures = run.record(witness).departures.iter();
-        let (at, node) = departures.find(|(at, node)| are_on_one_side(run, witness, *node, *at))?;
+        let (at, node) = departures.find(|(at, node)| {
+            are_on_one_side(run, witness, *node, *at)
+                && !is_interrupted_ring(run, witness, *node, *at)
+                && !parting_keeps_quorum(run, Nodes::from_iter([witness, *node]), *at)
+        })?;
         Some(format!("node {witness} sees node {node} leave at {}, although both are in one partition", seconds(*at)))
     })
 }
@@ -27,19 +31,30 @@ pub fn check(run: &Run<'_>) -> Option<String> {
 fn are_on_one_side(run: &Run<'_>, one: usize, other: usize, time: Duration) -> bool {
     // Look back twice the longest gap, because a timeout can expire during a membership change that an earlier timeout
     // has started.
-    let recently = time.saturating_sub(2 * (run.cluster.stall_limit() + GAP_MARGIN))..time;
+    let recently = run.with_lead(&run.with_lead(&(time..time)));
     let (both, states) = (Nodes::from_iter([one, other]), run.conditions.during(recently.clone()));
     let have_same_reach = |state: &State| {
-        let paths = |node: usize, third: usize| [state.loss(node, third), state.loss(third, node)];
+        let paths = |node: usize, third: usize| state.paths(node, third).chain(state.paths(third, node));
         // Random loss can hit one of them harder, so only 0 % and 100 % count as equal.
-        let is_steady = |loss: &u8| [0, 100].contains(loss);
-        let is_same =
-            |third: usize| paths(one, third) == paths(other, third) && paths(one, third).iter().all(is_steady);
+        let is_steady = |path: Path| [0, 100].contains(&path.loss);
+        let is_same = |third: usize| paths(one, third).eq(paths(other, third)) && paths(one, third).all(is_steady);
         (run.cluster.all() - both).iter().all(is_same)
     };
-    let blames_a_third = |explanations: Vec<Nodes>| explanations.iter().all(|blamed| (*blamed & both).is_empty());
+    let blames_a_third = |explanations: Vec<Nodes>| {
+        let open = either_end(run, remaining_members(run, one, time) | both, &run.with_lead(&(time..time)));
+        explanations.iter().all(|blamed| ((*blamed | open) & both).is_empty())
+    };
     let unequal_reach = run.conditions.spans(recently.clone(), |state| !have_same_reach(state));
     states.iter().all(|state| state.in_contact(both))
         && (unequal_reach.iter().map(length).sum::<Duration>() <= ONE_SPLIT
             || run.conditions.faults(recently).single().is_some_and(blames_a_third))
+}
+
+/// The members of a node's ring just before `time`, without those that have already formed another one.
+fn remaining_members(run: &Run<'_>, node: usize, time: Duration) -> Nodes {
+    let members = |node: usize, time: Duration| run.view_at(node, time).map(|view| view.members);
+    // The removed end of a link steps down before the others change, and still counts.
+    let earlier = time.saturating_sub(run.bounds(time).at_once());
+    let remains = |member: &usize| members(*member, earlier).is_none_or(|own| own.contains(node));
+    members(node, earlier).unwrap_or_default().iter().filter(remains).collect()
 }

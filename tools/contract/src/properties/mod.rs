@@ -1,32 +1,30 @@
-//! The five properties of the membership contract. Their time limits come from what clients need, and are fixed.
-//!
-//! Some properties also require a comparison with corosync. The `comparison` module makes it, with measurements from
-//! the modules below.
+//! The properties of the membership contract, as far as one run can show a violation. The `comparison` module checks
+//! the parts that refer to corosync.
 
 pub mod absence;
+pub mod budget;
 pub mod gap;
 pub mod groups;
+pub mod loss;
 pub mod quorum;
-pub mod removal;
-
-use std::time::Duration;
+pub mod tolerance;
 
 use crate::run::Run;
 use crate::verdict::{Property, Violation};
 
-/// The time that a membership change may take, in addition to the timeout that detects the fault.
-pub const GAP_MARGIN: Duration = Duration::from_secs(2);
-/// The time within which a crashed daemon must be removed.
-pub const OUT_AFTER_CRASH: Duration = Duration::from_millis(500);
-
-/// The first violation of each property, as far as it can be found without a comparison with corosync.
+/// The first violation of each property. A classic or mixed ring owes only tolerance, and is otherwise compared with
+/// corosync.
 pub fn check(run: &Run<'_>) -> Vec<Violation> {
-    let found = [
-        (Property::OneQuorateSide, quorum::check(run)),
-        (Property::BoundedGap, gap::check(run)),
-        (Property::NoNeedlessRemoval, removal::check(run)),
-        (Property::NoNeedlessAbsence, absence::check(run)),
-        (Property::GroupsStayTogether, groups::check(run)),
-    ];
+    let mut found = vec![(Property::Tolerance, tolerance::check(run))];
+    if !run.cluster.is_classic() {
+        found.extend([
+            (Property::NoNeedlessLoss, loss::check(run)),
+            (Property::Return, absence::check(run)),
+            (Property::OneQuorateSide, quorum::check(run)),
+            (Property::BoundedGap, gap::check(run)),
+            (Property::GroupsStayTogether, groups::check(run)),
+            (Property::StallBudget, budget::check(run)),
+        ]);
+    }
     found.into_iter().filter_map(|(property, text)| Some(Violation { property, text: text? })).collect()
 }

@@ -14,7 +14,7 @@ fn blip() -> Story {
 
 #[test]
 fn a_loss_of_quorum_counts_however_short_it_is() {
-    assert_eq!(blip().beside(&cut()), [Property::WorseThanCorosync]);
+    assert_eq!(blip().beside(&cut()), [Property::NoNeedlessLoss]);
     assert_eq!(cut().beside(&blip()), []);
 }
 
@@ -61,30 +61,58 @@ fn a_node_may_learn_sooner_than_on_corosync_that_it_is_out() {
     assert_eq!(evensong.beside(&start.ring(11.0, &[1, 2], true).ring(15.0, &[3], false)), []);
 }
 
-/// Node 1 restarts at 21 s, and on corosync it has quorum at 21.1 s. evensong may take longer by the failure timeout
-/// (8.03 s) plus the 3 s that are allowed for rejoining, so it must have quorum by 32.13 s.
+/// Node 3 has been off for longer than any promise lasts.
 #[test]
-fn a_restarted_daemon_may_wait_for_a_node_that_it_cannot_reach() {
+fn a_node_that_boots_has_quorum_no_later_than_on_corosync() {
     let back = |at| {
-        let story = Story::of("nodes 3; at 0: power-off 3; at 20: kill 1 for 1; end at 40").ring(8.0, &[1, 2], true);
-        story.ring(20.1, &[2], false).ring(21.0, &[1], false).ring(at, &[1, 2], true)
+        let story = Story::of("nodes 3; at 0: power-off 2,3; at 20: start 2; end at 40").ring(8.0, &[1], false);
+        story.ring(20.0, &[2], false).ring(at, &[1, 2], true)
     };
-    assert_eq!(back(32.0).beside(&back(21.1)), []);
-    assert!(back(32.3).beside(&back(21.1)).contains(&Property::WorseThanCorosync));
+    assert_eq!([21.4, 21.6].map(|at| back(at).beside(&back(21.0))), [vec![], vec![Property::Return]]);
+}
+
+#[test]
+fn behind_a_busy_port_a_node_returns_at_most_three_seconds_later_than_on_corosync() {
+    let start = Story::named("return-through-a-busy-port").ring(10.0, &[3], false).ring(10.1, &[1, 2], true);
+    let back = |at| start.clone().ring(at, &[1, 2, 3], true);
+    assert_eq!([23.9, 24.1].map(|at| back(at).beside(&back(21.0))), [vec![], vec![Property::Return]]);
+}
+
+#[test]
+fn a_quick_restart_excuses_no_loss_of_quorum() {
+    for end in ["kill", "power-off"] {
+        let start = Story::of(&format!("nodes 2; at 1: {end} 2 for 0.1; end at 10")).ring(1.1, &[2], false);
+        let lost = start.clone().ring(1.2, &[1], false).ring(1.3, &[1, 2], true);
+        assert_eq!(lost.beside(&start.ring(1.3, &[1, 2], true)), [Property::NoNeedlessLoss]);
+    }
+}
+
+#[test]
+fn many_short_gaps_must_not_add_up_to_less_service_than_on_corosync() {
+    let start = Story::of("nodes 3; at 0: lose 10% 3 - *; end at 300");
+    let gaps = |count| (0..count).map(|n| f64::from(10 * n)).fold(start.clone(), |story, at| story.stall(at, at + 2.0));
+    let corosync = start.clone().stall(0.0, 8.0);
+    assert_eq!([4, 5].map(|count| gaps(count).beside(&corosync)), [vec![], vec![Property::BoundedGap]]);
+}
+
+#[test]
+fn a_classic_ring_is_only_compared_with_corosync() {
+    let gap = |seconds| Story::of("nodes 3; fast_membership no; at 0: cut 3 - *; end at 30").stall(0.0, seconds);
+    assert_eq!([gap(20.0).violated(), gap(9.0).beside(&gap(8.0))], [vec![], vec![Property::BoundedGap]]);
 }
 
 #[test]
 fn an_exit_excuses_no_loss_of_quorum_while_the_votes_suffice() {
     let stopped = Story::of("nodes 3; at 0: stop 3; end at 10");
     let blip = stopped.clone().ring(0.1, &[1, 2], false).ring(0.2, &[1, 2], true);
-    assert_eq!(blip.beside(&stopped.ring(0.1, &[1, 2], true)), [Property::WorseThanCorosync]);
+    assert_eq!(blip.beside(&stopped.ring(0.1, &[1, 2], true)), [Property::NoNeedlessLoss]);
 }
 
 #[test]
 fn a_bad_link_that_removes_nobody_does_not_end_the_comparison() {
     let start = Story::of("nodes 3; at 0: lose 1% 1 - 2 for 0.01; at 20: pause 3 for 2; end at 30");
     let removed = start.clone().ring(21.0, &[1, 2], true).ring(22.0, &[3], false).ring(23.0, &[1, 2, 3], true);
-    assert!(removed.beside(&start).contains(&Property::NoNeedlessRemoval));
+    assert!(removed.beside(&start).contains(&Property::NoNeedlessLoss));
 }
 
 #[test]
@@ -93,4 +121,13 @@ fn a_node_that_corosync_has_not_readmitted_may_be_removed() {
     let start = start.ring(1.0, &[3], false);
     let readmitted = start.clone().ring(1.5, &[1, 2, 3], true).ring(9.0, &[3], false).ring(10.0, &[1, 2], true);
     assert_eq!(readmitted.beside(&start), []);
+}
+
+#[test]
+fn a_later_fault_or_restart_does_not_hide_a_needless_removal() {
+    let start = |later| Story::of(&format!("nodes 3; token 30; at 0: pause 3 for 13; {later}; end at 40"));
+    let removed = |later| start(later).ring(9.0, &[1, 2], true).ring(13.0, &[3], false).ring(14.0, &[1, 2, 3], true);
+    for later in ["at 11: delay 0.001 1 - 2 for 0.1", "at 30: stop 3 for 1"] {
+        assert!(removed(later).beside(&start(later).stall(0.0, 13.0)).contains(&Property::NoNeedlessLoss), "{later}");
+    }
 }

@@ -1,13 +1,13 @@
 //! Reading and printing scenarios.
 
-use crate::{draw, parse, scenario_files};
+use crate::{parse, scenario_files, Search};
 
 #[test]
 fn a_printed_scenario_can_be_read_again() {
     let files = scenario_files()
         .into_iter()
         .map(|file| parse(&std::fs::read_to_string(file).expect("readable")).expect("valid"));
-    for scenario in files.chain((0..500).map(draw)) {
+    for scenario in files.chain((0..60).flat_map(|seed| Search::ALL.map(|search| search.draw(seed)))) {
         assert_eq!(parse(&scenario.to_string()), Ok(scenario));
     }
 }
@@ -30,6 +30,13 @@ fn an_error_names_the_line_and_the_remedy() {
         ("nodes 3;at 0: cut 1 - 4", "line 2: write a node from 1 to 3"),
         ("nodes 3;at 0: cut 1 < 2", "line 2: write - for both directions or > for one"),
         ("nodes 3;at 0: lose 101% 1 - 2", "line 2: write 0% to 100%"),
+        ("nodes 3;links 4", "line 2: write a number of links from 1 to 3"),
+        ("nodes 3;links 2;transport udpu", "line 3: only knet has several links"),
+        ("nodes 3;at 0: cut 1 - 2 on link 1", "line 2: write a link from 0 to 0"),
+        ("nodes 3;at 0: delay 2 to 1 1 - 2", "line 2: write the shorter delay first"),
+        ("nodes 3;at 0: limit 1 to 0 kbit/s", "line 2: write a rate from 1 to"),
+        ("nodes 3;at 0 to 9 every 0: kill 1", "line 2: write times and an interval"),
+        ("nodes 3;at 0: add 1;end at 5", "line 2: cannot add 1 at 0ns: the node is in the nodelist"),
         ("nodes 3;at 0: explode 1", "line 2: unknown action \"explode 1\""),
         ("nodes 3;at 1e99: kill 1", "line 2: write a time in seconds"),
         ("nodes 3;at 0: heal for 1", "line 2: \"heal 1,2,3 - 1,2,3\" is no fault that can end"),

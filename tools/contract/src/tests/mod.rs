@@ -1,9 +1,13 @@
 //! Tests of the checks. They use synthetic histories, which can be made to just meet or just miss each bound.
 
 mod comparison;
+mod exceptions;
 mod format;
+mod frontier;
 mod known;
 mod properties;
+mod searches;
+mod wire;
 
 use std::time::Duration;
 
@@ -30,15 +34,21 @@ impl Story {
         let record = Record {
             views: vec![View { at: Duration::ZERO, ring: 0, members: all, quorate: true }],
             deliveries: times.flat_map(|at| all.iter().map(move |sender| (at, sender))).collect(),
-            departures: Vec::new(),
+            ..Record::default()
         };
         Story { history: History { records: vec![record; all.len()], ..History::default() }, scenario, ring: 0 }
+    }
+
+    /// Starts the history of a file in `scenarios`.
+    fn named(name: &str) -> Story {
+        let file = crate::scenario_files().into_iter().find(|file| file.ends_with(format!("{name}.txt")));
+        Story::of(&std::fs::read_to_string(file.expect("the scenario exists")).expect("it is readable"))
     }
 
     /// These nodes install a ring.
     fn ring(mut self, at: f64, nodes: &[usize], quorate: bool) -> Story {
         let (at, members) = (time(at), Nodes::from_iter(nodes.iter().copied()));
-        self.ring += 1;
+        self.ring += 4;
         for node in nodes {
             let record = &mut self.history.records[node - 1];
             let left = record.views.last().expect("it has a view").members - members;

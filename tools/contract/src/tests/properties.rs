@@ -1,4 +1,4 @@
-//! Tests of the contract's five properties, just inside and just outside each bound.
+//! Tests of the contract's properties, just inside and just outside each bound.
 //!
 //! *F* is the failure timeout, and *S* the limit for a hung daemon. With the default timers, both are 6.6 s for two
 //! nodes and 8.03 s for three. `failure_timeout 1` lowers only *F*. The histories have a message every 0.25 s, so gaps
@@ -16,13 +16,59 @@ fn the_loser_must_lose_quorum_first() {
 }
 
 #[test]
-fn a_removed_node_may_keep_quorum_only_while_it_is_paused() {
-    let paused = |lasts| {
-        let story = Story::of(&format!("nodes 3; at 0: pause 3 for {lasts}; end at 10"));
-        story.ring(8.0, &[1, 2], true).ring(9.0, &[3], false)
+fn a_slow_cluster_loses_no_member_no_quorum_and_no_last_link() {
+    let slow = Story::named("jitter");
+    let mut without_link = slow.clone();
+    without_link.history.records[0].lost_links = crate::Nodes::one(3);
+    let without_quorum = slow.clone().ring(1.0, &[1, 2, 3], false);
+    assert_eq!(slow.violated(), []);
+    for story in [without_link, without_quorum, slow.ring(1.0, &[1, 2], true)] {
+        assert!(story.violated().contains(&Tolerance));
+    }
+}
+
+/// With three nodes the ping timeout is 1.825 s, of which the wait for the next ping can take 1.1125 s.
+#[test]
+fn a_cluster_is_slow_up_to_the_ping_timeout_and_two_fifths_of_the_failure_timeout() {
+    let is_slow =
+        |text: &str| crate::properties::tolerance::is_slow(&Story::of(&format!("nodes 3; {text}; end at 9")).scenario);
+    for (text, limit) in [
+        ("at 0: queue * > 3 for X", 0.7125),
+        ("at 0: delay 0 to X 3 - *", 0.7125 / 2.0),
+        ("transport udpu; at 0: pause 3 for X", 1.825),
+        ("failure_timeout 1; at 0: hang 3 for X", 0.4),
+    ] {
+        assert_eq!(
+            [0.99, 1.01].map(|it| is_slow(&text.replace('X', &(it * limit).to_string()))),
+            [true, false],
+            "{text}"
+        );
+    }
+    assert!(!is_slow("at 0: lose 1% 1 - 2"));
+}
+
+#[test]
+fn a_join_costs_no_quorum_unless_the_votes_say_so() {
+    let joined = |nodes, others| {
+        let text =
+            format!("nodes {nodes}; at 0: stop {others}; at 9: expected_votes 1 on 1; at 15: start 2; end at 16");
+        Story::of(&text).ring(0.1, &[1], false).ring(9.0, &[1], true).ring(15.2, &[1, 2], false).violated()
     };
-    assert_eq!(paused(8.5).violated(), []);
-    assert_eq!(paused(7.5).violated(), [OneQuorateSide]);
+    assert_eq!([joined(3, "2,3"), joined(4, "2,3,4")], [vec![NoNeedlessLoss], vec![]]);
+}
+
+#[test]
+fn an_override_acts_at_once() {
+    let alone = Story::of("nodes 3; at 0: stop 2,3; at 9: expected_votes 1 on 1; end at 12").ring(0.1, &[1], false);
+    assert_eq!([9.5, 9.6].map(|at| alone.clone().ring(at, &[1], true).violated()), [vec![], vec![Return]]);
+}
+
+#[test]
+fn a_crashed_daemon_is_out_in_half_a_second_plus_twenty_rotations() {
+    let out = |setting, at| Story::of(&format!("nodes 3; {setting}; at 0: kill 3; end at 9")).ring(at, &[1, 2], true);
+    for (setting, bound) in [("", 0.5), ("node 2 is 0.025 away", 1.5)] {
+        assert_eq!([bound, bound + 0.01].map(|at| out(setting, at).violated()), [vec![], vec![BoundedGap]]);
+    }
 }
 
 #[test]
@@ -49,18 +95,12 @@ fn a_cluster_of_two_has_a_bounded_gap_too() {
     assert_eq!([gap(8.5), gap(8.75)], [vec![], vec![BoundedGap]]);
 }
 
-#[test]
-fn with_two_faults_the_bound_is_the_gap_of_corosync() {
-    let gap = |seconds| Story::of("nodes 5; at 0: power-off 4; at 5: power-off 5; end at 40").stall(0.0, seconds);
-    assert_eq!(gap(25.0).beside(&gap(25.0)), []);
-    assert_eq!(gap(25.0).beside(&gap(24.0)), [BoundedGap]);
-}
-
 /// Node 3 pauses this many `times`, once every 10 s. Each pause stalls the ring for `lasts` seconds.
 fn pauses(times: u32, lasts: f64) -> Story {
     let starts = Vec::from_iter((0..times).map(|number| 10.0 * f64::from(number)));
     let text = Vec::from_iter(starts.iter().map(f64::to_string)).join(" ");
-    let story = Story::of(&format!("nodes 3; at {text}: pause 3 for {lasts}; end at {}", 10 * times + 20));
+    let story =
+        Story::of(&format!("nodes 3; stall_budget; at {text}: pause 3 for {lasts}; end at {}", 10 * times + 20));
     starts.iter().fold(story, |story, at| story.stall(*at, at + lasts))
 }
 
@@ -73,7 +113,7 @@ fn removed_after(times: u32, lasts: f64, back_after: f64) -> Story {
 
 #[test]
 fn stalls_that_total_under_twenty_seconds_do_not_justify_a_removal() {
-    assert!(removed_after(4, 4.75, 1.0).beside(&pauses(4, 4.75)).contains(&NoNeedlessRemoval));
+    assert!(removed_after(4, 4.75, 1.0).beside(&pauses(4, 4.75)).contains(&NoNeedlessLoss));
     assert_eq!(removed_after(4, 5.0, 1.0).beside(&pauses(4, 5.0)), []);
     assert_eq!(removed_after(4, 4.75, 1.0).violated(), [], "a removal is allowed if corosync removes the node too");
 }
@@ -81,25 +121,22 @@ fn stalls_that_total_under_twenty_seconds_do_not_justify_a_removal() {
 #[test]
 fn a_node_that_stalls_the_ring_half_of_the_time_must_go() {
     assert_eq!(pauses(12, 4.0).violated(), []);
-    assert_eq!(pauses(12, 5.0).violated(), [NoNeedlessRemoval]);
+    assert_eq!(pauses(12, 5.0).violated(), [StallBudget]);
 }
 
 #[test]
 fn a_node_is_not_blamed_for_the_stalls_of_a_slow_ring() {
-    let story = Story::of("nodes 3; at 5: pause 3 for 1.5; at 60: pause 3 for 2; end at 100");
+    let story = Story::of("nodes 3; stall_budget; at 5: pause 3 for 1.5; at 60: pause 3 for 2; end at 100");
     let rotations = (0..50).map(|number| 2.0 * f64::from(number));
-    assert!(!rotations
-        .fold(story, |story, at| story.stall(at + 0.1, at + 1.9))
-        .violated()
-        .contains(&NoNeedlessRemoval));
+    assert!(!rotations.fold(story, |story, at| story.stall(at + 0.1, at + 1.9)).violated().contains(&StallBudget));
 }
 
 #[test]
 fn a_node_is_back_in_three_seconds_or_with_an_empty_budget_in_fifteen() {
     assert_eq!(removed_after(1, 7.0, 2.9).violated(), []);
-    assert_eq!(removed_after(1, 7.0, 3.1).violated(), [NoNeedlessAbsence]);
+    assert_eq!(removed_after(1, 7.0, 3.1).violated(), [Return]);
     assert_eq!(removed_after(3, 7.0, 14.9).violated(), []);
-    assert_eq!(removed_after(3, 7.0, 15.1).violated(), [NoNeedlessAbsence]);
+    assert_eq!(removed_after(3, 7.0, 15.1).violated(), [Return]);
 }
 
 /// Node 1 loses quorum at 12.6 s. That is a violation if node 3 started before 9.6 s, because the ring then had the
@@ -111,7 +148,7 @@ fn a_ring_admits_a_waiting_node_before_it_loses_quorum() {
         let story = story.ring(0.1, &[1, 2], true).ring(12.5, &[2], false).ring(12.6, &[1], false);
         story.ring(13.0, &[1, 3], true).violated()
     };
-    assert_eq!([blip(9.5), blip(9.7)], [vec![NoNeedlessAbsence], vec![]]);
+    assert_eq!([blip(9.5), blip(9.7)], [vec![Return], vec![]]);
 }
 
 #[test]
@@ -131,12 +168,14 @@ fn a_false_expectation_fails_only_for_its_engine() {
     assert_eq!(expecting("corosync gap 1 to 2"), []);
 }
 
-/// Node 3 resumes at 9 s, and must lose quorum within *S* + 2 s, so by 19.03 s.
 #[test]
-fn a_node_that_was_removed_during_a_pause_must_notice_it() {
-    let resumed = Story::of("nodes 3; at 0: pause 3 for 9; at 1: cut 3 - *; end at 30").ring(8.0, &[1, 2], true);
-    assert_eq!(resumed.clone().ring(19.0, &[3], false).violated(), []);
-    assert_eq!(resumed.ring(19.1, &[3], false).violated(), [OneQuorateSide]);
+fn without_a_stall_budget_stalls_neither_justify_nor_demand_a_removal() {
+    let without_budget = |mut story: Story| {
+        story.scenario.cluster.stall_budget = false;
+        story
+    };
+    assert!(without_budget(removed_after(4, 5.0, 1.0)).beside(&pauses(4, 5.0)).contains(&NoNeedlessLoss));
+    assert_eq!(without_budget(pauses(12, 5.0)).violated(), []);
 }
 
 #[test]
@@ -158,9 +197,9 @@ fn a_split_may_consist_of_several_cuts() {
 }
 
 #[test]
-fn a_harmless_second_fault_does_not_hide_a_long_gap() {
+fn a_harmless_second_fault_adds_only_one_bound() {
     let gap = |seconds| Story::of("nodes 3; at 0: pause 1 for 0.01; at 1: cut 3 - *; end at 40").stall(1.0, seconds);
-    assert_eq!(gap(14.0).beside(&gap(9.0)), [BoundedGap]);
+    assert_eq!(gap(21.5).beside(&gap(9.0)), [BoundedGap]);
 }
 
 /// If *F* is shorter than corosync's timeout, the contract allows a removal for a fault that lasts *F* / 2 or more.
@@ -172,6 +211,6 @@ fn a_shorter_failure_timeout_excuses_only_a_fault_that_comes_near_it() {
         let story = start.clone().ring(lasts - 0.01, &[1, 2], true).ring(lasts, &[3], false);
         story.ring(lasts + 1.0, &[1, 2, 3], true).beside(&start)
     };
-    assert!(removed(3.9).contains(&NoNeedlessRemoval));
+    assert!(removed(3.9).contains(&NoNeedlessLoss));
     assert_eq!(removed(4.1), []);
 }

@@ -46,7 +46,6 @@
 
 mod compare;
 mod config;
-mod delay;
 mod group;
 mod link;
 mod network;
@@ -54,18 +53,19 @@ mod node;
 mod place;
 mod rerun;
 pub mod stream;
+mod switch;
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
 pub use config::{address, address_v6, link_address, link_address_v6, Config};
-pub use delay::Delay;
 pub use group::Group;
 pub use link::{Link, LinkStats, DEEP_QUEUE, SHALLOW_QUEUE};
 pub use node::{Engine, Node};
 pub use place::Place;
 pub use rerun::{is_rerun, rerun_over_knet};
+pub use switch::Switch;
 
 use crate::compile::{compile, source, Against};
 use crate::process::{find_in_path, Running};

@@ -2,7 +2,7 @@
 //!
 //! A cut is silent: the bridge drops the packets, and the sender gets no error. All cuts change atomically, however
 //! busy the machine is, so that no ring forms in an unintended partition. The random loss of `Lab::loss` is an nftables
-//! rule on the receiving node. Loss and traffic shaping apply only to link 0.
+//! rule on the receiving node. That loss and traffic shaping apply only to link 0.
 //!
 //! The kernel passes a GSO batch of datagrams through this network as one packet, and drops it as a whole.
 //! `Lab::disable_gso` makes it segment each batch first, as a real network would carry it.
@@ -10,11 +10,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::Instant;
 
-use super::delay::{self, Delay};
+use evensong_contract::{Packet, Passage};
+
 use super::node::Node;
 use super::place::{self, Place};
+use super::switch::{self, Port, Switch};
 use super::{config, Lab, Link};
 use crate::process::Program;
 
@@ -85,6 +87,10 @@ impl Network {
         Ok(())
     }
 
+    fn links(&self) -> BTreeSet<u8> {
+        self.links.lock().expect("the mutex must not be poisoned").clone()
+    }
+
     fn ip(&self, text: &str) -> Result<(), String> {
         feed(Program::new("ip").args(["-batch", "-"]).at(&self.place), text)
     }
@@ -125,8 +131,12 @@ fn port(number: usize, link: u8) -> String {
     format!("port{number}_{link}")
 }
 
+fn ethernet_address(number: usize, link: u8) -> [u8; 6] {
+    [2, 0, 0, (number >> 8) as u8, link, number as u8]
+}
+
 fn mac(number: usize, link: u8) -> String {
-    format!("02:00:00:{:02x}:{link:02x}:{:02x}", number >> 8, number & 0xff)
+    ethernet_address(number, link).map(|byte| format!("{byte:02x}")).join(":")
 }
 
 impl Lab {
@@ -179,32 +189,37 @@ impl Lab {
         self.rules(number, &text);
     }
 
-    /// Replaces all per-path packet loss on link 0 in one step. Each entry is a sender, a receiver, and the percentage
+    /// Replaces all per-path packet loss in one step. Each entry is a sender, a receiver, a link, and the percentage
     /// of packets lost in that direction. Call `disable_gso` first.
-    pub fn set_path_losses(&self, losses: &[(usize, usize, u8)]) {
+    pub fn set_path_losses(&self, losses: &[(usize, usize, u8, u8)]) {
         let mut text = "flush chain bridge lab paths\n".to_owned();
-        for (from, to, percent) in losses {
-            let path = format!("ether saddr {} oifname {}", mac(*from, 0), port(*to, 0));
+        for (from, to, link, percent) in losses {
+            let path = format!("ether saddr {} oifname {}", mac(*from, *link), port(*to, *link));
             let chance = if *percent < 100 { format!("numgen random mod 100 < {percent}") } else { String::new() };
             text += &format!("add rule bridge lab paths {path} {chance} drop\n");
         }
         self.network.nft(&text).unwrap_or_else(|why| panic!("{why}"));
     }
 
-    /// Delays everything that a node sends and receives on link 0. This moves the node's port to a bridge of its own,
-    /// so `cut` and `split` no longer affect it; use `set_path_losses` instead.
-    pub fn delay(&self, number: usize, delay: Duration) -> Delay {
-        let [near, far] = ["near", "far"].map(|end| format!("{end}{number}"));
-        let taps = [near.clone(), far.clone()].map(|name| {
-            self.network.place.run(move || delay::open_tap(&name)).expect("/dev/net/tun must be available")
-        });
-        let text = format!(
-            "link add name distant{number} up type bridge mcast_snooping 0\nlink set {} master distant{number}\n\
-             link set {far} master distant{number} up\nlink set {near} master bridge0 up\n",
-            port(number, 0)
-        );
+    /// Replaces the bridges of the configured links with a switch that asks `route` about each packet. `cut` and
+    /// `split` then have no effect; use `set_path_losses` instead.
+    pub fn insert_switch(&self, route: impl FnMut(Packet, Instant) -> Option<Passage> + Send + 'static) -> Switch {
+        let (mut ports, mut text) = (Vec::new(), String::new());
+        for link in self.network.links() {
+            for node in 1..=self.nodes.len() {
+                let [tap, bridge] = ["tap", "cable"].map(|kind| format!("{kind}{node}_{link}"));
+                text += &format!(
+                    "link add name {bridge} up type bridge mcast_snooping 0\nlink set {} master {bridge}\n\
+                     link set {tap} master {bridge} up\n",
+                    port(node, link)
+                );
+                let tap =
+                    self.network.place.run(move || switch::open_tap(&tap)).expect("/dev/net/tun must be available");
+                ports.push(Port { node, link, address: ethernet_address(node, link), tap });
+            }
+        }
         self.network.ip(&text).unwrap_or_else(|why| panic!("{why}"));
-        Delay::between(taps, delay)
+        Switch::start(ports, route)
     }
 
     /// Makes a node silently lose incoming IP packets above this size, as behind a tunnel that sends no ICMP. Call
@@ -223,20 +238,26 @@ impl Lab {
         Link { tc: Program::new("tc").at(&self.network.place), device: port(number, 0) }
     }
 
-    /// Adds permanent ARP entries on link 0. By default all namespaces together may have only 1024 dynamic entries.
+    /// Adds permanent ARP entries on all links. By default all namespaces together may have only 1024 dynamic entries.
     /// Each node needs one for every peer, so they run out with more than 32 nodes.
     pub fn pin_neighbours(&self) {
-        let entry = |peer| format!("neigh replace {} lladdr {} dev eth0\n", config::address(peer), mac(peer, 0));
+        let links = self.network.links();
+        let on_link = |peer: usize, link: u8| {
+            format!("neigh replace {} lladdr {} dev eth{link}\n", config::link_address(peer, link), mac(peer, link))
+        };
+        let entry = |peer: usize| links.iter().map(|link| on_link(peer, *link)).collect::<String>();
         for node in &self.nodes {
             let text: String = (1..=self.nodes.len()).filter(|peer| *peer != node.number()).map(entry).collect();
             feed(node.program("ip").args(["-batch", "-"]), &text).unwrap_or_else(|why| panic!("{why}"));
         }
     }
 
-    /// Disables GSO batches on link 0, so that each datagram travels as a separate packet.
+    /// Disables GSO batches on all links, so that each datagram travels as a separate packet.
     pub fn disable_gso(&self) {
         for node in &self.nodes {
-            node.shell("ip link set eth0 gso_max_segs 1");
+            for link in self.network.links() {
+                node.shell(&format!("ip link set eth{link} gso_max_segs 1"));
+            }
         }
     }
 

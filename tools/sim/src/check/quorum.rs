@@ -22,6 +22,8 @@ use crate::quorum_options::Rule;
 
 /// The connection of the client that receives quorum notifications. All other clients have higher ids.
 pub const OBSERVER: ClientId = ClientId(0);
+/// The connection through which a scenario overrides quorum.
+pub const OPERATOR: ClientId = ClientId(u32::MAX - 1);
 
 /// The latest verdict of a host.
 #[derive(Debug)]

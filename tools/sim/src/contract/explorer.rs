@@ -9,13 +9,16 @@
 
 use std::time::Duration;
 
-use evensong_contract::{Action, Cluster, Engine, Nodes, Paths, Quorum, Scenario, Step, Transport, PROBE_INTERVAL};
+use evensong_contract::{
+    Action, Cause, Cluster, Engine, Nodes, Paths, Quorum, Scenario, Step, Transport, PROBE_INTERVAL,
+};
 
 use super::Player;
 
-/// The token and failure timeouts. This is the shortest value that the daemon accepts, which keeps the runs short. The
-/// stall limit for a hung daemon is then 1.1 s with two nodes and 5.4 s with five.
-const TIMEOUT: Duration = Duration::from_millis(500);
+/// The failure timeout. The contract allows a gap of 2 s more, so with 2 s or less a second timeout would go unnoticed.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// The token timeout. It makes the limit for a hung daemon 4.4 s, and so different from the failure timeout.
+const TOKEN: Duration = Duration::from_secs(2);
 /// How long a restart takes.
 const RESTART: Duration = Duration::from_millis(10);
 /// How long a run continues after the last repair: a little longer than the contract allows a node to take to rejoin.
@@ -31,7 +34,8 @@ pub fn clusters() -> Vec<(&'static str, Cluster)> {
     let cluster = |nodes: usize, quorum: Quorum, transport: Transport| Cluster {
         quorum,
         transport,
-        token: TIMEOUT,
+        token: TOKEN,
+        token_coefficient: Duration::ZERO,
         failure_timeout: Some(TIMEOUT),
         ..Cluster::new(nodes)
     };
@@ -117,8 +121,7 @@ impl Change {
 fn finished(cluster: Cluster, mut steps: Vec<Step>) -> Scenario {
     let last = steps.iter().map(|step| step.at).max().unwrap_or_default();
     let has_hang = steps.iter().any(|step| matches!(step.action, Action::Hang(_)));
-    let at =
-        last + if has_hang { cluster.stall_limit() } else { TIMEOUT } + evensong_contract::GAP_MARGIN + PROBE_INTERVAL;
+    let at = last + cluster.bounds().gap(if has_hang { Cause::Hang } else { Cause::Silence }) + PROBE_INTERVAL;
     let mut repairs = Vec::from_iter(steps.iter().filter_map(|step| step.action.repair()));
     repairs.dedup();
     steps.extend(repairs.into_iter().map(|action| Step { at, action }));

@@ -4,14 +4,17 @@
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::Duration;
 
-use evensong_contract::{Action, Engine, History, Quorum, Scenario, State, Step, Transport, PROBE_INTERVAL};
+use evensong_contract::{Action, Cluster, Engine, History, Scenario, State, Step, Transport, Wire, PROBE_INTERVAL};
 use evensong_core::config::TotemOptions;
+use evensong_core::input::Input;
 use evensong_core::ring::mutation::Mutation;
-use evensong_proto::{Guarantee, Request};
+use evensong_proto::{votequorum, Guarantee, Request, Service};
 
 use super::{Qnetd, Witness};
 use crate::check::membership::Membership;
+use crate::check::quorum::OPERATOR;
 use crate::knet::{over_knet, KnetOptions};
+use crate::nanos;
 use crate::options::{Corosync, Options};
 use crate::payload::NUMBERED;
 use crate::quorum_options::Rule;
@@ -23,7 +26,7 @@ const MILLI: u64 = 1_000_000;
 const SECOND: u64 = 1000 * MILLI;
 /// How soon a client repeats a message that its daemon has refused.
 const RETRY: u64 = 25 * MILLI;
-/// The longest time for the first ring to form.
+/// The longest time for the first ring to form, beside a few token timeouts.
 const FORMATION: u64 = 120 * SECOND;
 
 /// How scenarios are played.
@@ -66,41 +69,50 @@ impl Player {
 
     fn world(self, scenario: &Scenario, engine: Engine, number: u32) -> World {
         let cluster = scenario.cluster;
-        let millis = |time: Duration| time.as_millis() as u32;
         let mut options = crate::failover::options(cluster.nodes, None);
         options.totem = TotemOptions {
             token: Some(millis(cluster.token)),
             failure_timeout: cluster.failure_timeout.map(millis),
+            token_coefficient: Some(millis(cluster.token_coefficient)),
+            fast_membership: (!cluster.fast_membership).then_some(false),
             seqno_unchanged_const: self.holds_token_early.then_some(3),
             ..options.totem
         };
         (options.seed, options.quorum) = (mix(self.seed) ^ u64::from(number), Rule::Given(cluster.quorum));
         (options.link.jitter, options.late_start) = (options.link.delay / 2, 200 * MILLI);
         let options = match (engine, cluster.transport) {
-            (Engine::Corosync, transport) => {
-                Options { reference: Some(transport), plain_hosts: Corosync::All.hosts(), ..options }
-            }
+            (Engine::Corosync, transport) => Options {
+                reference: Some(transport),
+                reference_links: cluster.links.into(),
+                plain_hosts: Corosync::All.hosts(),
+                ..options
+            },
             (Engine::Evensong, Transport::Knet) => {
-                over_knet(Options { rule_off: self.rule_off, ..options }, KnetOptions::new(1))
+                over_knet(Options { rule_off: self.rule_off, ..options }, KnetOptions::new(cluster.links.into()))
             }
             (Engine::Evensong, Transport::Udpu) => Options { rule_off: self.rule_off, ..options },
         };
         let mut world = World::new(options, self.trace_lines);
+        // A clock that stands still falls behind, and must not read less than zero.
+        world.hosts.iter_mut().for_each(|host| host.clock.offset += nanos(scenario.end()));
         world.membership = Membership::default();
         world.witness = Some(Witness::new(cluster.nodes));
         world.qnetd = cluster.quorum.device.map(|_| Qnetd::new(cluster.nodes));
-        if let Some((node, delay)) = cluster.distant {
-            for other in 0..cluster.nodes {
-                world.network.link_mut(node - 1, other).delay += nanos(delay);
-                world.network.link_mut(other, node - 1).delay += nanos(delay);
-            }
+        for (from, to) in cluster.all().pairs() {
+            world.network.link_mut(from - 1, to - 1).delay += nanos(cluster.distance(from, to));
+        }
+        if let Some((node, timeout)) = cluster.own_timeout {
+            world.hosts[node - 1].failure_timeout = Some(millis(timeout));
+        }
+        if let Some(node) = cluster.corosync {
+            (world.hosts[node - 1].plain, world.checker.plain) = (true, true);
         }
         world
     }
 }
 
-fn nanos(time: Duration) -> u64 {
-    time.as_nanos() as u64
+fn millis(time: Duration) -> u32 {
+    time.as_millis() as u32
 }
 
 fn witness(world: &mut World) -> &mut Witness {
@@ -110,7 +122,7 @@ fn witness(world: &mut World) -> &mut Witness {
 /// Waits for the ring of all nodes, and then for a random time, so that faults hit its timers at a random phase.
 fn settle(world: &mut World, engine: Engine) -> Result<(), String> {
     while !witness(world).is_settled() {
-        if world.now > FORMATION || world.wrong.is_some() {
+        if world.now > FORMATION + 4 * world.totem.token.0 || world.wrong.is_some() {
             return Err("the nodes formed no complete quorate ring before the scenario's first step".to_owned());
         }
         world.run_until(world.now + 100 * MILLI);
@@ -147,6 +159,7 @@ impl<'a> Playback<'a> {
         self.run_until(PROBE_INTERVAL);
         self.start = self.world.now;
         witness(self.world).begin(self.start);
+        self.world.network.follow(Wire::new(self.scenario, self.world.options.seed), self.start);
         for (index, step) in self.scenario.steps().iter().enumerate() {
             self.run_until(step.at);
             self.take(*step, &self.scenario.steps()[index + 1..]);
@@ -189,30 +202,45 @@ impl<'a> Playback<'a> {
     }
 
     fn take(&mut self, step: Step, later: &[Step]) {
-        let (world, cluster) = (&mut *self.world, self.scenario.cluster);
+        let world = &mut *self.world;
         self.state.apply(step).expect("a scenario must have only possible steps");
         world.note(&step.action.to_string());
         world.qnetd.iter_mut().for_each(|qnetd| qnetd.follow(&self.state));
         let resumes = later.iter().find(|later| Some(later.action) == step.action.repair());
         let lasts = nanos(resumes.map_or(self.scenario.end() + PROBE_INTERVAL, |later| later.at) - step.at);
         match step.action {
-            Action::Loss(..) => {
-                for (from, to) in cluster.all().pairs() {
-                    world.network.link_mut(from - 1, to - 1).loss = u32::from(self.state.loss(from, to)) * 10_000;
-                }
-            }
+            // The network follows the scenario by itself.
+            Action::Loss(..) | Action::Delay(..) | Action::Duplicate(..) | Action::Queue(..) | Action::Limit(..) => {}
             Action::Kill(node) => _ = world.crash(node - 1),
-            Action::PowerOff(node) => _ = world.power_off(node - 1),
+            Action::PowerOff(node) => {
+                world.power_off(node - 1);
+                world.hosts[node - 1].saved_promises = None;
+            }
             Action::Stop(node) => _ = world.stop(node - 1),
             Action::Start(node) => world.start(node - 1),
             Action::Hang(node) => world.pause(node - 1, lasts),
             Action::Pause(node) => world.freeze(node - 1, lasts),
             Action::Resume(_) => {}
-            Action::Remove(node) => {
-                world.options.quorum = Rule::Given(Quorum { two_node: false, ..cluster.quorum });
-                world.listed[node - 1] = false;
-                (0..cluster.nodes).for_each(|host| world.reread(host));
+            Action::Suspend(node) => {
+                world.freeze(node - 1, lasts);
+                world.hosts[node - 1].clock.offset -= lasts;
+            }
+            Action::Reload(_) => reload(world, self.state.cluster()),
+            Action::Override { node, votes } => {
+                let request = Request::Control(Box::new(votequorum::Request::SetExpected { votes }.into()));
+                world.feed(node - 1, Input::Connect { client: OPERATOR, service: Service::Votequorum, pid: 3 });
+                world.request(node - 1, OPERATOR, request);
+                world.feed(node - 1, Input::Disconnect { client: OPERATOR });
             }
         }
+    }
+}
+
+fn reload(world: &mut World, cluster: &Cluster) {
+    (world.options.quorum, world.options.totem.token) = (Rule::Given(cluster.quorum), Some(millis(cluster.token)));
+    world.listed = cluster.all().iter().map(|node| cluster.listed().contains(node)).collect();
+    for host in 0..cluster.nodes {
+        world.hosts[host].is_file_edited = true;
+        world.reread(host);
     }
 }

@@ -46,12 +46,12 @@ impl Qnetd {
     pub(super) fn follow(&mut self, state: &State) {
         let arbiter = self.clients.len() + 1;
         for (node, client) in (1..).zip(&mut self.clients) {
-            client.is_reachable = state.loss(node, arbiter).max(state.loss(arbiter, node)) < 100;
+            client.is_reachable = state.path(node, arbiter, 0).loss.max(state.path(arbiter, node, 0).loss) < 100;
             match state.health(node) {
                 // The client exits with its daemon, and the kernel closes its connection.
                 Health::Down if client.is_reachable => (client.report, client.vote) = (None, None),
                 Health::Down | Health::Off => client.vote = None,
-                Health::Running | Health::Hung | Health::Paused => {}
+                Health::Running | Health::Hung | Health::Paused | Health::Suspended => {}
             }
         }
     }

@@ -1,11 +1,12 @@
 //! The `contract` commands, which play sets of scenarios against the membership contract (`docs/CONTRACT.md`) and
 //! compare the violations with the list of known faults.
 
-use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use evensong_contract::known::{self, Findings};
-use evensong_contract::{draw, judge, judge_once, judge_reference, summary, Engine, Repeats, Scenario, Violation};
+use evensong_contract::parallel::{cores, in_order};
+use evensong_contract::{judge, judge_once, judge_reference, summary, Engine, Repeats, Scenario, Search, Violation};
 
 use super::{explorer, Player};
 
@@ -27,6 +28,9 @@ pub struct Contract {
 
 #[derive(Debug, clap::Args)]
 struct Seeds {
+    /// The kind of schedule: faults, slow, longer, operator or network.
+    #[arg(long, default_value_t = Search::Faults)]
+    kind: Search,
     /// First seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -39,9 +43,9 @@ struct Seeds {
 enum Suite {
     /// The files in tools/contract/scenarios.
     Scenarios,
-    /// Random fault schedules.
+    /// Random schedules.
     Search(Seeds),
-    /// Random schedules that compare emulated corosync with itself, which must find no violation.
+    /// The same checks on emulated corosync, which must find no violation.
     SelfCheck(Seeds),
     /// Systematically try each fault and repair before each frame, in small clusters.
     Explore {
@@ -51,11 +55,17 @@ enum Suite {
         /// Only the clusters whose name begins with this.
         #[arg(long, default_value = "")]
         cluster: String,
+        /// Play only one in this many schedules.
+        #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+        one_in: u64,
     },
     /// Run one scenario file on evensong and on emulated corosync, and print the events and every violation.
     Play {
         /// The scenario file.
         file: PathBuf,
+        /// Apply the checks of this search.
+        #[arg(long)]
+        kind: Option<Search>,
         /// The seed of the timing and of the lost packets.
         #[arg(long, default_value_t = 0)]
         seed: u64,
@@ -71,15 +81,12 @@ enum Suite {
     },
 }
 
-/// The checks of one suite.
-type Judge = fn(&Scenario, Player) -> Vec<Violation>;
-
 /// Applies all checks of the contract to evensong, including the comparison with corosync.
 pub fn check(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }
 
-/// Applies the checks that need a single run of evensong, and only one comparison with corosync; see `judge_once`.
+/// Applies the checks that need a single run of evensong; see `judge_once`.
 fn check_once(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge_once(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }
@@ -94,9 +101,14 @@ fn check_both(scenario: &Scenario, player: Player) -> Vec<Violation> {
     [check(scenario, player), check_reference(scenario, player)].concat()
 }
 
+/// Applies the checks of a search to an engine.
+fn check_drawn(search: Search, engine: Engine, scenario: &Scenario, player: Player) -> Vec<Violation> {
+    search.judge(scenario, engine, Repeats::SIMULATOR, |scenario, engine, number| player.play(scenario, engine, number))
+}
+
 /// The scenario of a seed, and its player.
-pub fn drawn(seed: u64) -> (Scenario, Player) {
-    (draw(seed), Player { seed, holds_token_early: true, ..Player::default() })
+pub fn drawn(search: Search, seed: u64) -> (Scenario, Player) {
+    (search.draw(seed), Player { seed, holds_token_early: true, ..Player::default() })
 }
 
 fn read(file: &Path) -> Result<Scenario, String> {
@@ -109,28 +121,47 @@ impl Contract {
     /// unusable. With `--record`, a suite passes whatever it finds. The command `play` fails on any violation, even a
     /// known one.
     pub fn run(&self) -> Result<bool, String> {
-        let numbered =
-            |&Seeds { seed, seeds }: &Seeds| (seed..seed.saturating_add(seeds)).map(|seed| (seed, drawn(seed)));
-        let mut passed = true;
         match &self.suite {
-            Suite::Search(seeds) => passed = self.run_suite("search", numbered(seeds), check)?,
-            Suite::SelfCheck(seeds) => passed = self.run_suite("self-check", numbered(seeds), check_reference)?,
-            Suite::Scenarios => {
-                for file in evensong_contract::scenario_files() {
-                    let name = file.file_stem().unwrap_or_default().to_string_lossy();
-                    passed &= self.run_suite(&name, [(0, (read(&file)?, Player::default()))], check_both)?;
-                }
-            }
-            Suite::Explore { depth, cluster } => passed = self.explore(usize::from(*depth), cluster)?,
-            Suite::Play { file, seed, run, rest_early, trace } => {
+            Suite::Search(seeds) => self.search(&seeds.kind.to_string(), seeds, Engine::Evensong),
+            Suite::SelfCheck(seeds) => self.search(&format!("self-check/{}", seeds.kind), seeds, Engine::Corosync),
+            Suite::Scenarios => self.files(),
+            Suite::Explore { depth, cluster, one_in } => self.explore(usize::from(*depth), cluster, *one_in),
+            Suite::Play { file, kind, seed, run, rest_early, trace } => {
                 let player = Player { seed: *seed, holds_token_early: *rest_early, ..Player::default() };
-                passed = play(&read(file)?, player, *run, *trace);
+                Ok(play(&read(file)?, *kind, player, *run, *trace))
             }
+        }
+    }
+
+    fn search(&self, suite: &str, &Seeds { kind, seed, seeds }: &Seeds, engine: Engine) -> Result<bool, String> {
+        let seeds = seed..seed.saturating_add(seeds);
+        let failed = failures(seeds.clone(), |number| {
+            let (scenario, player) = drawn(kind, number);
+            let violations = check_drawn(kind, engine, &scenario, player);
+            Played { number, scenario, player, search: Some(kind), violations }
+        });
+        self.conclude(suite, seeds.clone().count(), &failed, |number| seeds.contains(&number))
+    }
+
+    fn files(&self) -> Result<bool, String> {
+        let (files, player) = (evensong_contract::scenario_files(), Player::default());
+        let scenarios: Vec<Scenario> = files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
+        let failed = failures(scenarios.iter().cloned(), |scenario| Played {
+            violations: check_both(&scenario, player),
+            number: 0,
+            scenario,
+            player,
+            search: None,
+        });
+        let mut passed = true;
+        for (file, scenario) in files.iter().zip(&scenarios) {
+            let own = failed.iter().find(|run| run.scenario == *scenario).map_or(&[][..], std::slice::from_ref);
+            passed &= self.conclude(&file.file_stem().unwrap_or_default().to_string_lossy(), 1, own, |_| true)?;
         }
         Ok(passed)
     }
 
-    fn explore(&self, depth: usize, prefix: &str) -> Result<bool, String> {
+    fn explore(&self, depth: usize, prefix: &str, one_in: u64) -> Result<bool, String> {
         let (player, mut clusters) = (Player { holds_token_early: true, ..Player::default() }, explorer::clusters());
         let names = Vec::from_iter(clusters.iter().map(|(name, _)| *name)).join(", ");
         clusters.retain(|(name, _)| name.starts_with(prefix));
@@ -142,38 +173,39 @@ impl Contract {
             let explorer::Exploration { schedules, unbounded, changes } = explorer::explore(cluster, depth, player);
             let suite = format!("depth{depth}/{name}");
             println!("{suite}: {changes} faults or repairs, tried before each frame, give {unbounded} schedules");
-            passed &= self.run_suite(&suite, (0..).zip(schedules.into_iter().map(|it| (it, player))), check_once)?;
+            let count = schedules.len().div_ceil(one_in as usize);
+            let failed = failures((0..).zip(schedules).step_by(one_in as usize), |(number, scenario)| Played {
+                violations: check_once(&scenario, player),
+                number,
+                scenario,
+                player,
+                search: None,
+            });
+            passed &= self.conclude(&suite, count, &failed, |number| number.is_multiple_of(one_in))?;
         }
         Ok(passed)
     }
 
-    fn run_suite(
+    /// Prints the result of a suite of `count` runs, and compares it with the listed faults that `was_played` selects.
+    fn conclude(
         &self,
         suite: &str,
-        runs: impl IntoIterator<Item = (u64, (Scenario, Player))>,
-        judge: Judge,
+        count: usize,
+        failed: &[Played],
+        was_played: impl Fn(u64) -> bool,
     ) -> Result<bool, String> {
         let listed = Findings::listed(suite, &known::read());
-        let (mut found, mut verdicts, mut new) = (Findings::new(suite), BTreeMap::new(), 0);
-        for (number, (scenario, player)) in runs {
-            let violations = judge(&scenario, player);
-            let is_new = !self.record && violations.iter().any(|violation| !listed.has(number, violation));
+        let (mut found, mut new) = (Findings::new(suite), 0);
+        for run in failed {
+            let is_new = !self.record && run.violations.iter().any(|violation| !listed.has(run.number, violation));
             new += usize::from(is_new);
-            if is_new && new <= SHOWN || self.verbose && !violations.is_empty() {
-                report(
-                    &format!("{} {suite} {number}", if is_new { "NEW" } else { "known" }),
-                    &scenario,
-                    player,
-                    &violations,
-                );
+            if is_new && new <= SHOWN || self.verbose {
+                run.print(&format!("{} {suite}", if is_new { "NEW" } else { "known" }));
             }
-            found.add(number, &violations);
-            verdicts.insert(number, violations.is_empty());
+            found.add(run.number, &run.violations);
         }
         let counts: String = found.counts().map(|(property, runs)| format!(", {runs} {property}")).collect();
-        println!("{suite}: {} played, {} passed{counts}", verdicts.len(), verdicts.values().filter(|it| **it).count());
-        // A search plays only a range of its seeds, so listed faults outside that range do not count as fixed.
-        let was_played = |number: u64| verdicts.contains_key(&number) || !matches!(suite, "search" | "self-check");
+        println!("{suite}: {count} played, {} passed{counts}", count - failed.len());
         if self.record {
             let list = found.recorded_in(&known::read(), was_played);
             return known::write(&list).map(|()| true).map_err(|error| format!("known-faults.txt: {error}"));
@@ -187,20 +219,50 @@ impl Contract {
     }
 }
 
-/// Prints a failing run as a scenario file.
-fn report(title: &str, scenario: &Scenario, player: Player, violations: &[Violation]) {
-    println!("\n# {title}");
-    violations.iter().for_each(|violation| println!("# {violation}"));
-    let rest = if player.holds_token_early { " --rest-early" } else { "" };
-    println!("# Replay: evensong-sim contract play FILE --seed {}{rest}\n{scenario}", player.seed);
+/// One schedule of a suite, and its verdict.
+struct Played {
+    number: u64,
+    scenario: Scenario,
+    player: Player,
+    search: Option<Search>,
+    violations: Vec<Violation>,
 }
 
-fn play(scenario: &Scenario, player: Player, run: u32, trace_lines: usize) -> bool {
+impl Played {
+    /// Prints it as a scenario file.
+    fn print(&self, title: &str) {
+        println!("\n# {title} {}", self.number);
+        self.violations.iter().for_each(|violation| println!("# {violation}"));
+        let rest = if self.player.holds_token_early { " --rest-early" } else { "" };
+        let kind = self.search.map(|search| format!(" --kind {search}")).unwrap_or_default();
+        println!(
+            "# Replay: evensong-sim contract play FILE --seed {}{rest}{kind}\n{}",
+            self.player.seed, self.scenario
+        );
+    }
+}
+
+/// Plays schedules on all cores, and returns those with a violation.
+fn failures<J>(jobs: impl Iterator<Item = J> + Send, play: impl Fn(J) -> Played + Sync) -> Vec<Played> {
+    let mut failed = Vec::new();
+    in_order(cores(), jobs, play, |run| {
+        failed.extend(Some(run).filter(|run| !run.violations.is_empty()));
+        ControlFlow::Continue(())
+    });
+    failed
+}
+
+fn play(scenario: &Scenario, search: Option<Search>, player: Player, run: u32, trace_lines: usize) -> bool {
     for engine in [Engine::Evensong, Engine::Corosync] {
         println!("{engine}:");
         print!("{}", summary(scenario, &Player { trace_lines, ..player }.play(scenario, engine, run)));
     }
-    let violations = check_both(scenario, player);
+    let violations = match search {
+        Some(search) => {
+            [Engine::Evensong, Engine::Corosync].map(|it| check_drawn(search, it, scenario, player)).concat()
+        }
+        None => check_both(scenario, player),
+    };
     violations.iter().for_each(|violation| println!("{violation}"));
     violations.is_empty()
 }

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use evensong_contract::{Record, View};
+use evensong_contract::{Nodes, Record, View};
 use evensong_core::output::Output;
 use evensong_proto::control::ControlEvent;
+use evensong_proto::ids::NodeId;
 use evensong_proto::quorum::Event;
 
 use crate::check::quorum::OBSERVER;
@@ -60,6 +61,11 @@ impl Witness {
         if self.sends.last() != Some(&at) {
             self.sends.push(at);
         }
+    }
+
+    /// Records that a host's last link to a peer is down.
+    pub(crate) fn on_unreachable(&mut self, host: usize, peer: NodeId) {
+        self.records[host].lost_links = self.records[host].lost_links | Nodes::one(peer.0 as usize);
     }
 
     pub(crate) fn on_output(&mut self, host: usize, output: &Output, now: u64) {

@@ -3,7 +3,6 @@
 use evensong_core::config::{TotemConfig, TotemOptions};
 
 use super::{Direction, NodeFault, Plan};
-use crate::check::membership::Timeouts;
 use crate::faults::{Moment, Strike, Trap};
 use crate::knet::{over_knet, KnetOptions};
 use crate::options::{Options, Profile};
@@ -14,6 +13,37 @@ const MICRO: u64 = 1_000;
 const MILLI: u64 = 1_000_000;
 /// Each clock is off by up to this many parts per million, so two are up to 1 % apart.
 const DRIFT: u64 = 4975;
+
+/// The protocol's timers in nanoseconds. Faults are drawn near them, where races are likely. No check uses them.
+#[derive(Clone, Copy)]
+struct Timeouts {
+    failure: u64,
+    stall_limit: u64,
+    /// `totem.token` without the coefficient.
+    token: u64,
+    /// The interval of status frames.
+    tick: u64,
+}
+
+impl Timeouts {
+    fn of(options: &TotemOptions, nodes: usize) -> Timeouts {
+        let config = TotemConfig::derive(options, nodes).failure.expect("fast membership must be on");
+        let (failure, stall_limit, token) = (config.timeout.0, config.stall_limit.0, config.token.0);
+        Timeouts { failure, stall_limit, token, tick: (failure / 25).min(200 * MILLI) }
+    }
+
+    /// The shortest silence that can remove a node, if a clock runs 0.5 % fast.
+    fn critical_silence(&self) -> u64 {
+        let guard = self.tick.max(100 * MILLI) + self.failure / 100;
+        let hold = (2 * self.tick).min(80 * MILLI).max(self.tick);
+        (self.failure - guard - 2 * hold - 2 * self.tick) / 201 * 200
+    }
+
+    /// The same for a hung daemon.
+    fn critical_stall(&self) -> u64 {
+        self.stall_limit / 201 * 200
+    }
+}
 
 /// Idle nodes with corosync's default timeouts, a majority quorum and 100 µs per hop.
 pub fn options(nodes: usize, failure_timeout: Option<u32>) -> Options {
@@ -44,7 +74,7 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
         (options.load.longest, options.load.long, options.load.safe) = (5000, 200_000, 200_000);
     }
     options.drift = rng.pick(&[0, DRIFT]);
-    let timeouts = Timeouts::of(&TotemConfig::derive(&options.totem, nodes)).expect("fast membership must be on");
+    let timeouts = Timeouts::of(&options.totem, nodes);
     options.outage = rng.pick(&[1, 3]) * timeouts.failure;
     options.plan = Some(draw_plan(rng, nodes, &timeouts));
     match rng.one_in(8) {
@@ -61,7 +91,7 @@ pub(crate) fn draw_large(seed: u64, nodes: Option<usize>) -> Options {
     let nodes = nodes.unwrap_or(if rng.one_in(100) { 256 } else { rng.between(least, most) as usize });
     let mut options = Options { seed, ..options(nodes, rng.one_in(2).then_some(5000)) };
     (options.link.jitter, options.drift) = (rng.pick(&[0, 20]) * MICRO, rng.pick(&[0, DRIFT]));
-    let timeouts = Timeouts::of(&TotemConfig::derive(&options.totem, nodes)).expect("fast membership must be on");
+    let timeouts = Timeouts::of(&options.totem, nodes);
     options.outage = timeouts.failure;
     let plan = draw_plan(rng, nodes, &timeouts);
     options.plan = Some(Plan { lasts: plan.lasts.min(2 * timeouts.stall_limit), message_every: 1000 * MILLI, ..plan });
@@ -74,10 +104,10 @@ fn draw_plan(rng: &mut Rng, nodes: usize, timeouts: &Timeouts) -> Plan {
     let Timeouts { failure, token, tick, .. } = *timeouts;
     let lasts = match fault {
         NodeFault::None => 2 * failure,
-        NodeFault::Stall => near(rng, timeouts.survived_stall(), 2 * timeouts.stall_limit),
+        NodeFault::Stall => near(rng, timeouts.critical_stall(), 2 * timeouts.stall_limit),
         NodeFault::Crash | NodeFault::PowerOff => near(rng, tick, 2 * failure),
         NodeFault::Cut(_) | NodeFault::Partial { .. } | NodeFault::Freeze | NodeFault::Blackout => {
-            near(rng, timeouts.survived_silence(), 3 * failure)
+            near(rng, timeouts.critical_silence(), 3 * failure)
         }
         _ => 2 * failure + rng.pick(&[3, 3, 8, 8, 25]) * token,
     };

@@ -1,13 +1,16 @@
 //! Runs a [`Plan`] with one bad node, and enables the checks that apply to its fault: whether a node may be removed,
 //! and how long delivery among the healthy nodes may stop.
 
-use evensong_contract::{GAP_MARGIN, OUT_AFTER_CRASH};
+use std::time::Duration;
+
+use evensong_contract::{Bounds, Cause};
 use evensong_proto::ids::NodeId;
 use evensong_proto::{Guarantee, Request};
 
 use super::{Direction, NodeFault, Plan, Replays};
-use crate::check::membership::{Containment, GapLimit, Service, Timeouts};
+use crate::check::membership::{bounds, Containment, GapLimit, Service};
 use crate::host::NEVER;
+use crate::nanos;
 use crate::payload::NUMBERED;
 use crate::quorum_options::Rule;
 use crate::run::{self, Outcome};
@@ -44,7 +47,7 @@ impl<'a> Trial<'a> {
 
     /// Lets the ring of a new world form, and arms the checkers.
     pub fn prepare(world: &'a mut World, plan: Plan) -> Result<Trial<'a>, Outcome> {
-        let timeouts = Timeouts::of(&world.totem).expect("the profile must have fast membership");
+        let bounds = bounds(&world.options, &world.totem).expect("the profile must have fast membership");
         let next_replay = if plan.replay_every > 0 { 0 } else { NEVER };
         let healthy: Vec<usize> = (0..world.hosts.len()).filter(|host| plan.is_healthy(*host)).collect();
         let sender = healthy.first().copied().unwrap_or(plan.bad);
@@ -68,12 +71,11 @@ impl<'a> Trial<'a> {
         // end of that path, including the healthy one.
         let is_ambiguous = matches!(plan.fault, NodeFault::Partial { .. }) && plan.second.is_some();
         if is_contained && !is_ambiguous {
-            let is_bounded = plan.second.is_none() && !is_long_path(plan.fault, &timeouts);
-            let limit = is_bounded.then(|| gap_limit(&plan, &timeouts));
+            let limit = plan.second.is_none().then(|| gap_limit(plan.fault, bounds));
             world.membership.containment = Some(Containment::new(&world.checker, healthy.clone(), limit));
             world.membership.service = Some(Service::new(&healthy));
         }
-        if is_survived(&plan, &timeouts, outvotes_the_rest(world, plan.bad)) {
+        if is_survived(&plan, bounds, outvotes_the_rest(world, plan.bad)) {
             world.membership.forbid_removals(&world.checker);
         }
         trial.next_message = trial.world.now;
@@ -137,11 +139,11 @@ impl<'a> Trial<'a> {
     /// The wait for readmission (probation) that [`run::bound`] does not cover. That bound counts only removals, but an
     /// abandoned merge also puts the bad node on probation, and re-forms the ring without it.
     fn probation(&self) -> u64 {
-        let World { checker, hosts, totem, .. } = &*self.world;
+        let World { checker, hosts, .. } = &*self.world;
         let (healthy, bad) = (hosts[self.sender].id, hosts[self.plan.bad].id);
-        let rings = checker.configs.iter().filter(|it| !it.transitional && it.members.len() > 1);
-        let without = rings.filter(|it| it.members.contains(&healthy) && !it.members.contains(&bad)).count();
-        Timeouts::of(totem).map_or(0, |it| it.probation(without).saturating_sub(it.probation(checker.most_removals())))
+        let mut rings = checker.configs.iter().filter(|it| !it.transitional && it.members.len() > 1);
+        let was_left_out = rings.any(|it| it.members.contains(&healthy) && !it.members.contains(&bad));
+        run::probation(self.world) * u64::from(was_left_out && checker.most_removals() == 0)
     }
 
     /// Advances the simulation, while sending messages and replaying frames as planned.
@@ -182,15 +184,6 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Whether the fault is a delay that the ring tolerates, as corosync does: a round trip of up to about 1 s, and at most
-/// half the failure timeout. Every rotation then takes that long, and a membership change takes about twenty rotations.
-/// The trial therefore sets no limit on the gap in delivery.
-fn is_long_path(fault: NodeFault, timeouts: &Timeouts) -> bool {
-    let NodeFault::Latency(most, direction) = fault else { return false };
-    let shortest_round_trip = if direction == Direction::Both { most } else { most / 2 };
-    shortest_round_trip <= (1050 * MILLI + timeouts.tick).min(timeouts.failure / 2)
-}
-
 /// Whether a host has more votes than all others together.
 fn outvotes_the_rest(world: &World, host: usize) -> bool {
     let mut ids: Vec<NodeId> = world.hosts.iter().map(|host| host.id).collect();
@@ -206,36 +199,28 @@ fn outvotes_the_rest(world: &World, host: usize) -> bool {
 /// `alone` is whether the bad node has quorum by its own votes. If such a daemon hangs, it could remove the others when
 /// it resumes. The others therefore leave its ring after the timeout for a silent node, and do not wait for the longer
 /// stall limit.
-fn is_survived(plan: &Plan, timeouts: &Timeouts, alone: bool) -> bool {
+fn is_survived(plan: &Plan, bounds: Bounds, alone: bool) -> bool {
     let limit = match plan.fault {
         NodeFault::None => NEVER,
         NodeFault::Cut(_) | NodeFault::Partial { .. } | NodeFault::Freeze | NodeFault::Blackout => {
-            timeouts.survived_silence()
+            nanos(bounds.survived(Cause::Silence))
         }
-        NodeFault::Stall if alone => timeouts.survived_silence(),
-        NodeFault::Stall => timeouts.survived_stall(),
+        NodeFault::Stall if alone => nanos(bounds.survived(Cause::Silence)),
+        NodeFault::Stall => nanos(bounds.survived(Cause::Hang)),
         _ => 0,
     };
     plan.second.is_none() && plan.lasts < limit
 }
 
 /// The contract's bound on the gap that a fault causes.
-fn gap_limit(plan: &Plan, timeouts: &Timeouts) -> GapLimit {
-    let margin = GAP_MARGIN.as_nanos() as u64;
-    let (silence, hang) = (timeouts.failure + margin, timeouts.stall_limit + margin);
-    let (time, kind) = match plan.fault {
-        NodeFault::Crash => (OUT_AFTER_CRASH.as_nanos() as u64, "gap-after-crash"),
-        NodeFault::Stall if plan.replay_every > 0 => (hang, "gap-with-replays"),
-        NodeFault::Stall => (hang, "gap-after-hang"),
-        NodeFault::Overload { .. } => (hang, "gap-with-overload"),
-        NodeFault::Loss(..) | NodeFault::PeriodicLoss { .. } => (silence, "gap-with-loss"),
-        NodeFault::Flap { .. } => (silence, "gap-with-flaps"),
-        NodeFault::Latency(..) => (silence, "gap-with-delay"),
-        NodeFault::Partial { .. } => (silence, "gap-with-partial-cut"),
-        _ if plan.replay_every > 0 => (silence, "gap-with-replays"),
-        NodeFault::None | NodeFault::Cut(_) | NodeFault::PowerOff | NodeFault::Freeze | NodeFault::Blackout => {
-            (silence, "gap-after-silence")
-        }
+fn gap_limit(fault: NodeFault, mut bounds: Bounds) -> GapLimit {
+    if let NodeFault::Latency(most, direction) = fault {
+        bounds.rotation += Duration::from_nanos(most) * if direction == Direction::Both { 2 } else { 1 };
+    }
+    let cause = match fault {
+        NodeFault::Crash => Cause::Crash,
+        NodeFault::Stall | NodeFault::Overload { .. } => Cause::Hang,
+        _ => Cause::Silence,
     };
-    GapLimit { time, kind }
+    GapLimit { bounds, cause, is_loss: matches!(fault, NodeFault::Loss(..) | NodeFault::PeriodicLoss { .. }) }
 }

@@ -4,9 +4,9 @@
 //! Hosts are numbered from 0, but member lists hold node ids, which start at 1. A path that drops large frames is
 //! modelled with `long_late`, which delays them beyond the end of the run.
 
-use evensong_sim::check::membership::Timeouts;
 use evensong_sim::failover::{options, Direction, NodeFault, Plan, Trial};
 use evensong_sim::options::{Options, Profile};
+use evensong_sim::quorum_options::Rule;
 use evensong_sim::run::{run, Outcome};
 use evensong_sim::scenario::Scenario;
 use evensong_sim::workload::Spec;
@@ -47,7 +47,7 @@ impl Case {
         let mut scenario = Scenario::with(self.options());
         scenario.wait_for_one_ring(3000);
         scenario.run(2000);
-        assert_eq!(Timeouts::of(&scenario.totem()).expect("fast membership is on").failure, self.failure_ms() * MILLI);
+        assert_eq!(scenario.totem().failure.expect("fast membership is on").timeout.0, self.failure_ms() * MILLI);
         scenario
     }
 
@@ -113,6 +113,43 @@ fn a_node_that_is_cut_off_briefly_stays() {
         let ms = if case.setting.is_some() { 400 } else { case.failure_ms() * 3 / 4 };
         assert!(!case.measure_fault(NodeFault::Cut(Direction::Both), ms).2, "{case:?}");
     }
+}
+
+/// These are the times of `docs/FAILOVER.md`, which are longer than the contract demands.
+#[test]
+fn three_nodes_survive_the_longest_documented_silence_and_hang() {
+    for case in Case::all().filter(|case| case.nodes == 3) {
+        let silence = if case.setting.is_some() { 650 } else { 6900 };
+        let cuts = [Direction::In, Direction::Out, Direction::Both].map(NodeFault::Cut);
+        let silences = cuts.into_iter().chain([NodeFault::Freeze, NodeFault::Blackout]).map(|fault| (fault, silence));
+        for (fault, ms) in silences.chain([(NodeFault::Stall, 7990)]) {
+            assert!(!case.measure_fault(fault, ms).2, "{case:?}, {fault:?}");
+        }
+    }
+}
+
+/// An exception of the contract. Host 1 restarts while host 2 is cut off, and host 0 has been down.
+#[test]
+fn without_a_quorum_provider_a_restarted_daemon_joins_at_once() {
+    let mut scenario = Scenario::with(Options { quorum: Rule::None, ..options(3, None) });
+    scenario.wait_for_one_ring(3000);
+    scenario.stop(0);
+    scenario.run(10_000);
+    scenario.part(&[&[2]]);
+    scenario.kill(1);
+    (0..2).for_each(|host| scenario.start(host));
+    let waited = scenario.wait_for_members(0, &[1, 2], 3000);
+    assert_eq!(scenario.members(2), [2, 3]);
+    scenario.wait_for_members(2, &[3], 8530 - waited);
+}
+
+/// An exception of the contract. In this run, a node that loses most packets confirms a safe message part by part.
+#[test]
+fn each_fragment_of_a_safe_message_may_add_one_bound_under_loss() {
+    let options = Options::draw(9347, Profile::Failover, None);
+    let fault = options.plan.expect("the profile has a plan").fault;
+    assert!(options.load.safe > 0 && matches!(fault, NodeFault::Loss(..) | NodeFault::PeriodicLoss { .. }));
+    assert_eq!(run(options, 0).outcome, Outcome::Ok);
 }
 
 #[test]

@@ -10,22 +10,26 @@
 //!
 //! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring (docs/QUORUM.md).
 //! 2. *R* or a later ring of the node has a member without fast membership.
-//! 3. The node's daemon is paused when the majority's ring is installed. This exception ends shortly after the daemon
-//!    resumes.
+//! 3. The node's daemon is paused, or has resumed within the time that the contract allows.
 //! 4. The node has installed a later ring, and waits for its quorum device.
+//! 5. A member of the majority's ring has just booted or, if there is no quorum provider, just restarted.
 
+use std::time::Duration;
+
+use evensong_contract::exceptions::restart_without_provider;
+use evensong_contract::Bounds;
 use evensong_core::service::votequorum::settings::Settings;
 use evensong_proto::ids::NodeId;
 
-use super::{Timeouts, Tolerated};
 use crate::check::config::Config;
 use crate::check::{wrong, Checked, Checker, Property};
 use crate::host::Host;
+use crate::nanos;
 use crate::options::Options;
 
 #[derive(Debug)]
 pub struct MinorityFirst {
-    timeouts: Timeouts,
+    bounds: Bounds,
     votes: Vec<(NodeId, u32)>,
     expected: u32,
     has_provider: bool,
@@ -45,19 +49,16 @@ pub struct MinorityFirst {
 struct Majority {
     config: usize,
     installed_at: u64,
-    /// Whether a member's daemon was restarted so recently that its predecessor's promises may still be valid. It is
-    /// always false with a quorum provider, because such a ring is then `suspended` until it reports quorum.
-    follows_restart: bool,
 }
 
 impl MinorityFirst {
     /// Returns `None` with `two_node` or `master_wins`, which allow a minority to be quorate.
-    pub fn new(options: &Options, timeouts: Timeouts) -> Option<MinorityFirst> {
+    pub fn new(options: &Options, bounds: Bounds) -> Option<MinorityFirst> {
         let mut ids: Vec<NodeId> = options.ids.iter().copied().map(NodeId).collect();
         ids.sort_unstable();
         let quorum = options.quorum.options(&ids, 0);
         let mut checker = MinorityFirst {
-            timeouts,
+            bounds,
             votes: ids.iter().map(|id| (*id, 1)).collect(),
             expected: ids.len() as u32,
             has_provider: quorum.votequorum,
@@ -82,38 +83,36 @@ impl MinorityFirst {
         2 * present.map(|(_, votes)| votes).sum::<u32>() > self.expected
     }
 
-    pub fn check(&mut self, checker: &Checker, hosts: &[Host], known: &Tolerated, at: usize, now: u64) -> Checked {
+    pub fn check(&mut self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
         for index in std::mem::replace(&mut self.seen, checker.configs.len())..checker.configs.len() {
             let config = &checker.configs[index];
             if config.transitional || !self.is_majority(config) {
                 continue;
             }
             let is_member = |host: &Host| config.members.contains(&host.id);
-            let memory = self.timeouts.failure + self.timeouts.guard;
-            let forgot = |host: &Host| is_member(host) && host.ended_at.is_some_and(|ended| now < ended + memory);
+            let last_exit = hosts.iter().filter(|host| is_member(host)).filter_map(|host| host.ended_at).max();
+            let follows_restart = last_exit.is_some_and(|ended| now < ended + nanos(self.bounds.expiry()));
             // With a quorum provider, a ring is suspended if a member has restarted recently, or if no member is
             // quorate. The reason for the second case is that nodes without quorum may merge before their promises
             // expire, and then withhold quorum.
             let is_quorate = |(at, host): (usize, &Host)| is_member(host) && checker.is_quorate(at);
-            match hosts.iter().any(forgot) || self.has_provider && !hosts.iter().enumerate().any(is_quorate) {
-                true if self.has_provider => self.suspended.push(index),
-                follows_restart => {
-                    let majority = Majority { config: index, installed_at: now, follows_restart };
-                    self.add_majority(checker, hosts, known, majority)?;
-                }
+            if self.has_provider && (follows_restart || !hosts.iter().enumerate().any(is_quorate)) {
+                self.suspended.push(index);
+            } else {
+                self.add_majority(checker, hosts, Majority { config: index, installed_at: now })?;
             }
         }
         if let Some(config) = checker.quorate_in(at).filter(|config| self.suspended.contains(config)) {
             self.suspended.retain(|other| *other != config);
-            self.add_majority(checker, hosts, known, Majority { config, installed_at: now, follows_restart: false })?;
+            self.add_majority(checker, hosts, Majority { config, installed_at: now })?;
         }
-        self.check_host(checker, hosts, known, at, now)
+        self.check_host(checker, hosts, at, now)
     }
 
-    fn add_majority(&mut self, checker: &Checker, hosts: &[Host], known: &Tolerated, majority: Majority) -> Checked {
+    fn add_majority(&mut self, checker: &Checker, hosts: &[Host], majority: Majority) -> Checked {
         for (at, host) in hosts.iter().enumerate() {
             self.omitted_by[at] = (!checker.configs[majority.config].members.contains(&host.id)).then_some(majority);
-            self.check_host(checker, hosts, known, at, majority.installed_at)?;
+            self.check_host(checker, hosts, at, majority.installed_at)?;
         }
         Ok(())
     }
@@ -129,8 +128,8 @@ impl MinorityFirst {
         self.is_majority(&checker.configs[regular]).then_some(regular)
     }
 
-    fn check_host(&self, checker: &Checker, hosts: &[Host], known: &Tolerated, at: usize, now: u64) -> Checked {
-        let Some(Majority { config: later, installed_at, follows_restart }) = self.omitted_by[at] else {
+    fn check_host(&self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
+        let Some(Majority { config: later, .. }) = self.omitted_by[at] else {
             return Ok(());
         };
         let Some(earlier) = self.quorate_in(checker, at).filter(|earlier| *earlier < later) else { return Ok(()) };
@@ -140,23 +139,23 @@ impl MinorityFirst {
             config.members.contains(&host.id)
                 && hosts.iter().any(|other| !other.is_capable() && config.members.contains(&other.id))
         };
-        // A daemon that was paused at the installation needs time to read its sockets when it resumes. It gets one
-        // status interval, the guard time, and a sixteenth of the length of its pause.
-        let is_catching_up =
-            |until: u64| now < until + self.timeouts.tick + self.timeouts.guard + (until - host.paused_at) / 16;
-        let recent_pause = host.paused_until.filter(|until| is_catching_up(*until));
+        // Exception 5.
+        let has_void_promises = |member: &Host| {
+            let (ended, time) = match self.has_provider {
+                true => (member.lost_power_at, self.bounds.expiry()),
+                false => (member.ended_at, restart_without_provider(self.bounds)),
+            };
+            majority.members.contains(&member.id) && ended.is_some_and(|at| now < at + nanos(time))
+        };
         if ring.ring.seq >= majority.ring.seq
             || !ring.members.iter().any(|node| majority.members.contains(node))
             || checker.configs[earlier..].iter().any(is_classic)
-            || recent_pause.is_some_and(|until| installed_at <= until)
+            || host.paused_until.is_some_and(|until| now < until + nanos(self.bounds.resume(Duration::ZERO)))
+            || hosts.iter().any(has_void_promises)
         {
             return Ok(());
         }
-        let text = || format!("node {} is quorate in {} despite majority {}", host.id.0, ring.name(), majority.name());
-        match (follows_restart, recent_pause) {
-            (true, _) => known.or_wrong("quorate-after-restart", Property::MinorityFirst, text),
-            (false, Some(_)) => known.or_wrong("quorate-after-pause", Property::MinorityFirst, text),
-            (false, None) => wrong(Property::MinorityFirst, text()),
-        }
+        let text = format!("node {} is quorate in {} despite majority {}", host.id.0, ring.name(), majority.name());
+        wrong(Property::MinorityFirst, text)
     }
 }

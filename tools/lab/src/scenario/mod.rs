@@ -1,13 +1,14 @@
 //! Plays a scenario of `evensong-contract` on real daemons, and records what a client on each node sees.
 
+mod steps;
+
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use evensong_contract::{
-    Action, Cluster, Health, History, Nodes, Quorum, Record, Scenario, State, Step, Transport, View,
-};
-use nix::sys::signal::Signal;
+use evensong_contract::{Action, Health, History, Nodes, Packet, Passage, Record, Scenario, View, Wire};
 
-use crate::lab::{Config, Engine, Lab};
+pub use self::steps::{config, Injector};
+use crate::lab::{Engine, Lab, Switch};
 use crate::observer::{self, Observer, PROBES_PER_SECOND};
 use crate::process::Running;
 
@@ -25,7 +26,24 @@ const WARM_UP: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(5);
 
 /// Plays a scenario with one engine on all nodes. Needs root, and for a quorum device Debian's qdevice and qnetd.
-pub fn play(scenario: &Scenario, engine: evensong_contract::Engine) -> History {
+/// `number` varies the timing between the runs of a scenario.
+pub fn play(scenario: &Scenario, engine: evensong_contract::Engine, number: u32) -> History {
+    play_with(scenario, engine, Variation { number, is_idle: false })
+}
+
+/// The same without messages. The history then shows no gaps, but many more clusters can run at once.
+pub fn play_idle(scenario: &Scenario, engine: evensong_contract::Engine, number: u32) -> History {
+    play_with(scenario, engine, Variation { number, is_idle: true })
+}
+
+/// How the runs of one scenario differ.
+#[derive(Clone, Copy)]
+struct Variation {
+    number: u32,
+    is_idle: bool,
+}
+
+fn play_with(scenario: &Scenario, engine: evensong_contract::Engine, variation: Variation) -> History {
     let engine = match engine {
         evensong_contract::Engine::Evensong => Engine::Evensong,
         evensong_contract::Engine::Corosync => Engine::Corosync,
@@ -33,10 +51,12 @@ pub fn play(scenario: &Scenario, engine: evensong_contract::Engine) -> History {
     let mut reasons = Vec::new();
     for _ in 0..ATTEMPTS {
         let lab = Lab::build(scenario.cluster.hosts(), 1500).unwrap_or_else(|why| panic!("{why}"));
+        steps::configure(&lab, &scenario.cluster);
         lab.disable_gso();
         lab.pin_neighbours();
-        let _cable = scenario.cluster.distant.map(|(node, delay)| lab.delay(node, delay));
-        let reason = match Playback::settled(&lab, scenario, engine).map(Playback::play) {
+        let start = Arc::new(OnceLock::new());
+        let _switch = switch(&lab, scenario, variation.number, start.clone());
+        let reason = match Playback::settled(&lab, scenario, engine, variation).map(|playback| playback.play(&start)) {
             Some(Ok(history)) => return history,
             Some(Err(late)) => format!("the host has delayed a step by {late:?}"),
             None => "corosync has crashed before the first step".to_owned(),
@@ -47,36 +67,28 @@ pub fn play(scenario: &Scenario, engine: evensong_contract::Engine) -> History {
     panic!("no attempt has kept to this scenario ({}):\n{scenario}", reasons.join("; "))
 }
 
-/// The configuration of a cluster, with the nodes that are `listed`.
-fn config(cluster: &Cluster, listed: Nodes) -> Config {
-    let mut quorum: String = cluster.quorum.flags().map(|flag| format!("  {flag}: 1\n")).collect();
-    if let Some((sync_timeout, arbiter)) = cluster.quorum.device.zip(cluster.arbiter()) {
-        let net = format!("    net {{\n      host: node{arbiter}\n      tls: off\n      algorithm: ffsplit\n    }}\n");
-        let sync_timeout = sync_timeout.as_millis();
-        quorum += &format!("  device {{\n    model: net\n    votes: 1\n    sync_timeout: {sync_timeout}\n{net}  }}\n");
-    }
-    let mut config = Config::default()
-        .members(&Vec::from_iter(listed.iter()))
-        .token(cluster.token.as_millis() as u32)
-        .section(&format!("quorum {{\n  provider: corosync_votequorum\n{quorum}}}"));
-    if cluster.transport == Transport::Knet {
-        config = config.transport("knet").crypto("aes256", "sha256");
-    }
-    if let Some(node) = cluster.quorum.heavy {
-        config = config.votes(node, cluster.quorum.votes(node));
-    }
-    match cluster.failure_timeout {
-        Some(timeout) => config.section(&format!("evensong {{\n  failure_timeout_ms: {}\n}}", timeout.as_millis())),
-        None => config,
-    }
+/// Whether a lab can carry out all steps. Its nodes share the host's clock, which it cannot stop.
+pub fn can_play(scenario: &Scenario) -> bool {
+    !scenario.steps().iter().any(|step| matches!(step.action, Action::Suspend(_)))
+}
+
+/// Inserts a switch if the scenario delays packets. Its steps apply once `start` is set.
+fn switch(lab: &Lab, scenario: &Scenario, number: u32, start: Arc<OnceLock<Instant>>) -> Option<Switch> {
+    let (cluster, mut wire) = (scenario.cluster, Wire::new(scenario, number.into()));
+    let route = move |packet: Packet, now: Instant| {
+        let passage = start.get().map_or(Some(Passage::default()), |start| wire.carry(packet, now - *start))?;
+        Some(Passage { wait: passage.wait + cluster.distance(packet.from, packet.to), ..passage })
+    };
+    let is_needed = cluster.distant.is_some() || scenario.steps().iter().any(|step| step.action.needs_wire());
+    is_needed.then(|| lab.insert_switch(route))
 }
 
 /// A scenario under way.
 struct Playback<'a> {
     lab: &'a Lab,
     scenario: &'a Scenario,
-    engine: Engine,
-    state: State,
+    injector: Injector,
+    variation: Variation,
     /// For each node, one observer for every start of its daemon so far.
     observers: Vec<Vec<Observer>>,
     /// The nodes whose daemon has been started, but whose observer has not.
@@ -88,15 +100,16 @@ struct Playback<'a> {
 impl<'a> Playback<'a> {
     /// Starts all daemons and waits for one quorate ring. Returns `None` if corosync crashes: at a cold start with a
     /// quorum device, corosync can fail an assertion.
-    fn settled(lab: &'a Lab, scenario: &'a Scenario, engine: Engine) -> Option<Playback<'a>> {
+    fn settled(lab: &'a Lab, scenario: &'a Scenario, engine: Engine, variation: Variation) -> Option<Playback<'a>> {
         let (cluster, all) = (&scenario.cluster, Vec::from_iter(scenario.cluster.all().iter()));
-        let (state, observers) = (State::new(cluster), all.iter().map(|_| Vec::new()).collect());
-        let mut it = Playback { lab, scenario, engine, state, observers, starting: cluster.all(), helpers: Vec::new() };
-        lab.configure(config(cluster, cluster.all()));
+        let (injector, observers) = (Injector::new(cluster, engine), all.iter().map(|_| Vec::new()).collect());
+        let mut it =
+            Playback { lab, scenario, injector, variation, observers, starting: cluster.all(), helpers: Vec::new() };
         if let Some(arbiter) = cluster.arbiter() {
             it.serve(arbiter, "install -d -o coroqnetd /run/corosync-qnetd; exec corosync-qnetd -f -s off");
         }
-        lab.start(&all, engine);
+        all.iter().for_each(|node| lab.node(*node).launch(it.injector.engine_of(*node)));
+        all.iter().for_each(|node| lab.node(*node).ready());
         it.connect_clients();
         let has_crashed = || engine == Engine::Corosync && all.iter().any(|node| !lab.node(*node).is_running());
         // Daemons that start together can miss each other's joins, which costs corosync a timeout or two.
@@ -106,7 +119,10 @@ impl<'a> Playback<'a> {
                 || histories
                     .all(|history| history.has_members(&all) && history.views.last().is_some_and(|view| view.quorate))
         });
-        std::thread::sleep(WARM_UP);
+        // A quorum device notices a cut at its next heartbeat, and those are 8 s apart. Successive runs spread their
+        // faults over that period, so that its phase cannot favour one engine.
+        let phase = cluster.arbiter().map_or(0, |_| u64::from(variation.number) * 3 % 8);
+        std::thread::sleep(WARM_UP + Duration::from_secs(phase));
         (!has_crashed()).then_some(it)
     }
 
@@ -123,12 +139,14 @@ impl<'a> Playback<'a> {
     /// Starts the clients of each new daemon that is ready for them.
     fn connect_clients(&mut self) {
         for node in self.starting.iter() {
-            if self.state.health(node) != Health::Running || !self.lab.node(node).is_ready() {
+            if self.injector.state().health(node) != Health::Running || !self.lab.node(node).is_ready() {
                 continue;
             }
             self.starting = self.starting.without(node);
             let mut observer = Observer::start(self.lab.node(node));
-            observer.send((self.lifetime().as_secs_f64() * PROBES_PER_SECOND) as usize);
+            if !self.variation.is_idle {
+                observer.send((self.lifetime().as_secs_f64() * PROBES_PER_SECOND) as usize);
+            }
             self.observers[node - 1].push(observer);
             if self.scenario.cluster.quorum.device.is_some() {
                 self.serve(node, "mkdir -p /run/corosync-qdevice; exec corosync-qdevice -f");
@@ -137,22 +155,33 @@ impl<'a> Playback<'a> {
     }
 
     /// Returns the history, or the delay of a step that came too late.
-    fn play(mut self) -> Result<History, Duration> {
-        let (start, start_time) = (Instant::now(), observer::now());
-        for step in self.scenario.steps() {
-            self.wait_until(start + step.at);
-            self.take(*step);
-            let late = start.elapsed().saturating_sub(step.at);
+    fn play(mut self, start: &OnceLock<Instant>) -> Result<History, Duration> {
+        let mut logged = Vec::from_iter(self.lab.nodes().iter().map(|node| node.log().len()));
+        let (start, start_time) = (*start.get_or_init(Instant::now), observer::now());
+        for steps in self.scenario.steps().chunk_by(|one, next| one.at == next.at) {
+            self.wait_until(start + steps[0].at);
+            self.injector.take(self.lab, steps);
+            for step in steps {
+                if let Action::Start(node) = step.action {
+                    (self.starting, logged[node - 1]) = (self.starting | Nodes::one(node), 0);
+                }
+            }
+            let late = start.elapsed().saturating_sub(steps[0].at);
             if late > TOO_LATE {
                 return Err(late);
             }
         }
         self.wait_until(start + self.scenario.end());
-        let has_daemon = |node: &usize| !matches!(self.state.health(*node), Health::Down | Health::Off);
+        let has_daemon = |node: &usize| self.injector.state().has_daemon(*node);
         let ended =
             self.scenario.cluster.all().iter().filter(has_daemon).find(|node| !self.lab.node(*node).is_running());
         let broken = ended.map(|node| format!("the daemon of node {node} has ended\n{}", self.lab.log_tails()));
-        let records = self.observers.iter_mut().map(|observers| record(observers, start_time)).collect();
+        let mut records = Vec::from_iter(self.observers.iter_mut().map(|observers| record(observers, start_time)));
+        for ((record, node), skipped) in records.iter_mut().zip(self.lab.nodes()).zip(logged) {
+            let log = node.log();
+            let is_lost = |peer: &usize| log[skipped..].contains(&format!("host: {peer} has no active links"));
+            record.lost_links = self.scenario.cluster.all().iter().filter(is_lost).collect();
+        }
         Ok(History { records, resolution: RESOLUTION, broken })
     }
 
@@ -161,42 +190,6 @@ impl<'a> Playback<'a> {
             std::thread::sleep(if self.starting.is_empty() { left } else { left.min(POLL) });
             self.connect_clients();
         }
-    }
-
-    fn take(&mut self, step: Step) {
-        let (lab, before) = (self.lab, self.losses());
-        self.state.apply(step).expect("a scenario must have only possible steps");
-        let losses = self.losses();
-        if losses != before {
-            lab.set_path_losses(&losses);
-        }
-        match step.action {
-            Action::Loss(..) => {}
-            Action::Kill(node) => lab.node(node).signal(Signal::SIGKILL),
-            Action::PowerOff(node) => lab.node(node).signal_all(Signal::SIGKILL),
-            Action::Stop(node) => lab.node(node).signal(Signal::SIGTERM),
-            Action::Start(node) => {
-                lab.node(node).launch(self.engine);
-                self.starting = self.starting | Nodes::one(node);
-            }
-            Action::Hang(node) => lab.node(node).pause(),
-            Action::Pause(node) => lab.node(node).signal_all(Signal::SIGSTOP),
-            Action::Resume(node) => lab.node(node).signal_all(Signal::SIGCONT),
-            Action::Remove(node) => {
-                let cluster = self.scenario.cluster;
-                let cluster = Cluster { quorum: Quorum { two_node: false, ..cluster.quorum }, ..cluster };
-                lab.reload(config(&cluster, cluster.all().without(node)));
-            }
-        }
-    }
-
-    /// The paths that lose packets, each as sending host, receiving host and loss in percent. All paths of a host that
-    /// is off lose every packet, because such a host answers nothing, not even with an ICMP error.
-    fn losses(&self) -> Vec<(usize, usize, u8)> {
-        let is_off = |host: usize| self.state.health(host) == Health::Off;
-        let loss = |from: usize, to: usize| if is_off(from) || is_off(to) { 100 } else { self.state.loss(from, to) };
-        let paths = self.state.hosts().pairs().map(|(from, to)| (from, to, loss(from, to)));
-        paths.filter(|(from, to, percent)| from != to && *percent > 0).collect()
     }
 }
 

@@ -1,9 +1,6 @@
-//! The property "no needless removal": a node that corosync keeps is kept, unless it has used up its stall budget
-//! (three or more stalls of the ring that total 20 s) or its fault comes near a configured failure timeout that is
-//! shorter than corosync's. A node that keeps stalling the ring half of the time must be removed within 90 s, if the
-//! other nodes are a majority.
-//!
-//! Every removal gets a node fenced, but a node that is never removed can stop the whole cluster.
+//! The stall budget, for clusters that switch it on. A node may be removed once it has caused three or more stalls that
+//! total 20 s. A node that keeps stalling the ring half of the time must be removed within 90 s, if the other nodes are
+//! a majority.
 
 use std::time::Duration;
 
@@ -17,9 +14,11 @@ const FREE_STALLS: usize = 2;
 /// this limit in proportion.
 const STALLING_LIMIT: Duration = Duration::from_secs(90);
 
-/// Checks that no member stalls the ring for too long. This function does not look for needless removals, because only
-/// a comparison with corosync can show them.
+/// Checks that no member stalls the ring for too long.
 pub fn check(run: &Run<'_>) -> Option<String> {
+    if !run.cluster.stall_budget {
+        return None;
+    }
     let limit = run.cluster.scaled(STALLING_LIMIT).max(STALLING_LIMIT);
     for (witness, node) in run.cluster.all().pairs().filter(|(witness, node)| witness != node) {
         // On a very slow ring every rotation is a stall, so count only the stalls that a current or recent fault of
@@ -52,7 +51,7 @@ fn is_kept_and_to_blame(run: &Run<'_>, witness: usize, node: usize, period: &Per
     let Some(view) = run.view_at(witness, period.start).filter(|view| view.members.contains(node)) else {
         return false;
     };
-    let votes = |nodes: crate::Nodes| nodes.iter().map(|node| run.cluster.quorum.votes(node)).sum::<u32>();
+    let votes = |nodes: crate::Nodes| run.cluster.quorum.votes_of(nodes);
     let device = u32::from(run.cluster.quorum.device.is_some());
     2 * votes(view.members.without(node)) > votes(run.cluster.all()) + device
         && !run.record(witness).departures.iter().any(|(at, _)| period.contains(at))
@@ -65,26 +64,15 @@ fn is_kept_and_to_blame(run: &Run<'_>, witness: usize, node: usize, period: &Per
 /// Whether `node` has used up its stall budget by `time`. A stall counts if it began before `time` and `node` can have
 /// caused it.
 pub fn has_used_up_budget(run: &Run<'_>, node: usize, time: Duration) -> bool {
-    run.cluster.all().without(node).iter().any(|witness| {
-        let mut stalls = run.stalls(witness);
-        stalls.retain(|stall| stall.start < time && run.conditions.faults(stall.clone()).involve(node));
-        // Also count faults that are too brief for the clients' messages to reveal as stalls.
-        let faults = run.conditions.spans(Duration::ZERO..time, |state| state.is_impaired(node));
-        let is_unseen = |fault: &Period| stalls.iter().all(|stall| overlap(stall, fault).is_zero());
-        let brief = Vec::from_iter(faults.into_iter().filter(|it| length(it) < SHORTEST_STALL && is_unseen(it)));
-        stalls.extend(brief);
-        stalls.len() > FREE_STALLS && stalls.iter().map(length).sum::<Duration>() >= run.cluster.scaled(BUDGET)
-    })
-}
-
-/// Whether the failure timeout is shorter than corosync's, and the node recently had a fault that lasted at least half
-/// of it. Such a fault justifies a removal, because the manual tells operators to set the timeout to twice the longest
-/// silence that a node is to survive.
-pub fn is_excused_by_short_timeout(run: &Run<'_>, node: usize, time: Duration) -> bool {
-    let failure = run.cluster.failure();
-    let recently = time.saturating_sub(2 * failure + super::GAP_MARGIN)..time;
-    let faults = run.conditions.spans(recently.clone(), |state| state.is_impaired(node));
-    failure < run.cluster.corosync_timeout()
-        && run.conditions.faults(recently).involve(node)
-        && faults.iter().any(|fault| length(fault) >= failure / 2)
+    run.cluster.stall_budget
+        && run.cluster.all().without(node).iter().any(|witness| {
+            let mut stalls = run.stalls(witness);
+            stalls.retain(|stall| stall.start < time && run.conditions.faults(stall.clone()).involve(node));
+            // Also count faults that are too brief for the clients' messages to reveal as stalls.
+            let faults = run.conditions.spans(Duration::ZERO..time, |state| state.is_impaired(node));
+            let is_unseen = |fault: &Period| stalls.iter().all(|stall| overlap(stall, fault).is_zero());
+            let brief = Vec::from_iter(faults.into_iter().filter(|it| length(it) < SHORTEST_STALL && is_unseen(it)));
+            stalls.extend(brief);
+            stalls.len() > FREE_STALLS && stalls.iter().map(length).sum::<Duration>() >= run.cluster.scaled(BUDGET)
+        })
 }

@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use crate::cluster::{Cluster, Quorum, Transport};
+use super::draw_quorum;
+use crate::cluster::{Cluster, Transport};
 use crate::nodes::Nodes;
 use crate::rng::Rng;
 use crate::scenario::{Action, Paths, Scenario, Step};
@@ -16,7 +17,7 @@ const AFTERMATH: u64 = 18_000;
 pub fn draw(seed: u64) -> Scenario {
     // 40 is the generator's `purpose`, which separates its numbers from those of other generators with this seed.
     let mut rng = Rng::new(seed, 40);
-    let cluster = draw_cluster(&mut rng);
+    let cluster = Cluster { stall_budget: seed.is_multiple_of(3), ..draw_cluster(&mut rng) };
     let timeout = cluster.failure().min(cluster.corosync_timeout()).as_millis() as u64;
     let mut script = Script { rng, cluster, timeout, steps: Vec::new() };
     let start = if cluster.nodes > 2 && script.rng.one_in(3) { script.degrade() } else { 0 };
@@ -49,21 +50,6 @@ fn draw_cluster(rng: &mut Rng) -> Cluster {
     cluster
 }
 
-fn draw_quorum(rng: &mut Rng, nodes: usize) -> Quorum {
-    let majority = Quorum::default();
-    let two_node = Quorum { two_node: true, ..majority };
-    let tie_breaker = Quorum { auto_tie_breaker: true, ..majority };
-    let device = Quorum { device: Some(Duration::from_secs(rng.pick(&[5, 30, 30]))), ..majority };
-    let wait_for_all = Quorum { wait_for_all: true, ..majority };
-    let last_man = Quorum { last_man_standing: true, ..wait_for_all };
-    let weighted = Quorum { heavy: Some(1 + rng.index(nodes)), ..majority };
-    match nodes {
-        2 => rng.pick(&[two_node, two_node, two_node, tie_breaker, tie_breaker, tie_breaker, device, weighted]),
-        4 => rng.pick(&[majority, tie_breaker, tie_breaker, device, weighted, last_man]),
-        _ => rng.pick(&[majority, majority, majority, majority, majority, wait_for_all, last_man]),
-    }
-}
-
 /// A scenario under construction. Times are in milliseconds.
 struct Script {
     rng: Rng,
@@ -79,8 +65,7 @@ impl Script {
     }
 
     fn lasting(&mut self, at: u64, lasts: u64, action: Action) {
-        self.at(at, action);
-        self.at(at + lasts, action.repair().expect("a temporary fault must have a repair action"));
+        self.steps.extend(action.lasting(Duration::from_millis(at), Duration::from_millis(lasts)));
     }
 
     fn node(&mut self) -> usize {

@@ -1,0 +1,73 @@
+//! Measures the frontier (docs/CONTRACT.md) of both daemons. `EVENSONG_FRONTIER` selects the rows whose names contain
+//! it.
+//!
+//! Each run is saved in `target/frontier` under a hash of the daemon and the scenario. An interrupted measurement thus
+//! continues, and a change to evensong repeats no run of corosync.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::ControlFlow;
+
+use c_tests::lab::{self, Lab};
+use c_tests::{scenario, stage};
+use evensong_contract::frontier::{Frontier, Ladder, Outcome};
+use evensong_contract::parallel::in_order;
+use evensong_contract::{Engine, Scenario};
+
+/// How many ladders are climbed at once, each with a cluster of both engines.
+const PARALLEL: usize = 16;
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// The saved outcome of a run, which is played first if necessary. `daemon` is the hash of the engine's executable.
+fn outcome(ladder: Ladder, scenario: &Scenario, (engine, daemon): (Engine, u64), run: u32) -> Outcome {
+    let directory = stage::root().join("target/frontier");
+    let file = directory.join(format!("{engine}-{:016x}-{run}.txt", hash((daemon, scenario.to_string()))));
+    if !file.exists() {
+        let history = scenario::play_idle(scenario, engine, run);
+        let Outcome { stays, returns } = ladder.outcome(scenario, &history);
+        let broken = history.broken.as_deref().unwrap_or_default();
+        if !broken.is_empty() {
+            c_tests::note(&format!("{engine} has crashed, and so fails this run: {}", file.display()));
+        }
+        let report = format!("{ladder}\nstays: {stays}\nreturns: {returns}\n{history}{broken}");
+        let comments = Vec::from_iter(report.lines().map(|line| format!("# {line}\n"))).concat();
+        std::fs::create_dir_all(&directory).expect("target is writable");
+        std::fs::write(file.with_extension("new"), format!("{comments}{scenario}")).expect("target is writable");
+        std::fs::rename(file.with_extension("new"), &file).expect("target is writable");
+    }
+    let text = std::fs::read_to_string(&file).expect("the run was saved");
+    Outcome { stays: text.contains("\n# stays: true\n"), returns: text.contains("\n# returns: true\n") }
+}
+
+#[test]
+#[ignore = "takes hours: make lab-frontier"]
+fn evensong_tolerates_what_corosync_does() {
+    if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
+        return;
+    }
+    let (filter, mut ladders) = (std::env::var("EVENSONG_FRONTIER").unwrap_or_default(), Ladder::all());
+    let names = Vec::from_iter(ladders.iter().map(Ladder::to_string)).join("\n");
+    ladders.retain(|ladder| ladder.to_string().contains(&filter));
+    assert!(!ladders.is_empty(), "FRONTIER={filter:?} must be a part of one of these names:\n{names}");
+    let [evensong, corosync] = [lab::Engine::Evensong, lab::Engine::Corosync]
+        .map(|engine| hash(std::fs::read(engine.path()).expect("the daemon is readable")));
+    let daemon = |engine| (engine, if engine == Engine::Evensong { evensong } else { corosync });
+    let climb =
+        |ladder: Ladder| (ladder, ladder.climb(|scenario, engine, run| outcome(ladder, scenario, daemon(engine), run)));
+
+    println!("\n| disturbance | the node | evensong | corosync | better in three runs |\n|---|---|---|---|---|");
+    let mut worse = 0;
+    in_order(PARALLEL, ladders.into_iter(), climb, |(ladder, frontiers)| {
+        for (criterion, Frontier { evensong, corosync, better }) in ["stays", "returns"].into_iter().zip(frontiers) {
+            worse += usize::from(better == Some(Engine::Corosync));
+            let better = better.map(|engine| engine.to_string()).unwrap_or_default();
+            println!("| {ladder} | {criterion} | {evensong} | {corosync} | {better} |");
+        }
+        ControlFlow::Continue(())
+    });
+    assert!(worse == 0, "corosync tolerates more in {worse} rows; target/frontier has each run as a scenario file");
+}

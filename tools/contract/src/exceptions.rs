@@ -1,0 +1,156 @@
+//! The situations in which no protocol can keep a property, and what holds instead.
+//!
+//! Each exception is a predicate on the schedule and on what the clients saw, and has a bound. Its comment names the
+//! scenario that shows it.
+
+use std::time::Duration;
+
+use crate::bounds::{Bounds, Cause};
+use crate::history::View;
+use crate::nodes::Nodes;
+use crate::run::{length, Period, Run};
+use crate::state::{Health, State};
+
+/// The time for which a removal is held against a node.
+const FIVE_MINUTES: Duration = Duration::from_secs(300);
+/// Each ring's sequence number exceeds that of its predecessor by this much.
+const RING_STEP: u64 = 4;
+
+/// The ends of bad links of which `ring` may remove either during `period`, because nothing tells them apart at some
+/// time in it. That one of them fails later, or has restarted earlier, does not make the choice wrong.
+///
+/// Scenario: `kept-end-of-a-bad-link-fails`.
+pub(crate) fn either_end(run: &Run<'_>, ring: Nodes, period: &Period) -> Nodes {
+    let mut open = Nodes::NONE;
+    for state in run.conditions.during(period.clone()) {
+        // Steps with the same time happen together, so only the state just after all of them counts.
+        let moment = state.since() + Duration::from_nanos(1);
+        let faults = run.conditions.faults(moment..moment).among(ring);
+        let certain = faults.explanations().into_iter().fold(faults.suspects(), |all, blamed| all & blamed);
+        open = open | (faults.suspects() - certain);
+    }
+    open
+}
+
+/// The number of faults that can have caused a gap. If there are several, the gap may last as long as corosync's, or
+/// one bound for each. A bad link and a further fault of one of its ends are two.
+///
+/// Scenario: `two-hosts-fail-in-turn`.
+pub(crate) fn fault_count(run: &Run<'_>, gap: &Period) -> u32 {
+    let causes = run.causes(gap);
+    let could_choose_wrongly = !causes.suspects().includes(either_end(run, run.cluster.all(), &run.with_lead(gap)));
+    causes.explanations()[0].len().max(1) as u32 + u32::from(could_choose_wrongly)
+}
+
+/// The time until which `nodes` may wait with their quorum, as of `time`. A node that one of them no longer reaches can
+/// still count on its promise, until *F* + 0.5 s after their last contact.
+///
+/// Scenario: `restart-during-a-split`.
+pub(crate) fn promises_end(run: &Run<'_>, nodes: Nodes, time: Duration) -> Duration {
+    let state = run.conditions.at(time);
+    let unreachable = run.cluster.all().pairs().filter(|(node, other)| {
+        nodes.contains(*node)
+            && !nodes.contains(*other)
+            && (!state.runs(*other) || state.loss_between(*node, *other) > 0)
+    });
+    let last_contact = unreachable.map(|(node, other)| run.last_contact(node, other, time)).max();
+    last_contact.map_or(Duration::ZERO, |at| at + run.bounds(time).expiry())
+}
+
+/// Whether a running node has left another's ring twice in the five minutes before `time`. Its return may then take as
+/// long as on corosync, since each quick return of a flapping node costs the others a gap.
+///
+/// Scenario: `second-removal`.
+pub(crate) fn is_removed_again(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    let since = time.saturating_sub(FIVE_MINUTES).max(run.conditions.at(time).started(node).unwrap_or(time));
+    run.cluster.all().iter().any(|witness| {
+        let departures = run.record(witness).departures.iter();
+        departures.filter(|(at, left)| *left == node && (since..=time + run.resolution()).contains(at)).count() > 1
+    })
+}
+
+/// The time until which a node that runs at `time` may keep a stale quorum, because it has resumed from a pause. It
+/// cannot tell at once whether the others were paused too.
+///
+/// Scenarios: `resume-during-the-removal`, `resume-with-a-stopped-clock`.
+pub(crate) fn resume_grace_end(run: &Run<'_>, node: usize, time: Duration) -> Duration {
+    let pauses = run.conditions.spans(Duration::ZERO..time, |state| state.is_frozen(node));
+    let grace_end = |pause: &Period| {
+        let is_suspended = run.conditions.at(pause.start).health(node) == Health::Suspended;
+        pause.end + run.bounds(time).resume(length(pause) * u32::from(is_suspended))
+    };
+    pauses.iter().map(grace_end).max().unwrap_or_default()
+}
+
+/// The time until which `loser` may stay quorate beside `ring`, because the promises to it are void: a member has
+/// booted since their last contact, or an operator has overridden quorum. As on corosync, it then loses quorum *F*
+/// after the split.
+///
+/// Scenarios: `boot-during-a-split`, `override-during-a-split`.
+pub(crate) fn void_promises_end(run: &Run<'_>, ring: &View, loser: usize) -> Duration {
+    let ends = ring.members.iter().filter_map(|member| {
+        let split = run.last_contact(member, loser, ring.at);
+        let is_overridden =
+            run.overrides().any(|(at, node)| (split..=ring.at).contains(&at) && ring.members.contains(node));
+        let has_booted = run.conditions.during(split..ring.at).iter().any(|state| state.health(member) == Health::Off);
+        (has_booted || is_overridden).then(|| split + run.bounds(ring.at).expiry())
+    });
+    ends.max().unwrap_or_default()
+}
+
+/// For how long a node that has also lost the arbiter may keep its quorum beside the other side: `sync_timeout`, for
+/// which it waits for its quorum device.
+///
+/// Scenario: `side-loses-the-arbiter`.
+pub(crate) fn arbiter_wait(run: &Run<'_>, node: usize, overlap: &Period) -> Duration {
+    let Some((arbiter, sync_timeout)) = run.cluster.arbiter().zip(run.cluster.quorum.device) else {
+        return Duration::ZERO;
+    };
+    let states = run.conditions.during(run.with_lead(&(overlap.start..overlap.start)));
+    sync_timeout * u32::from(states.iter().any(|state| state.loss_between(node, arbiter) > 0))
+}
+
+/// Whether `witness` sees `node` leave at `time` because a fault has interrupted the installation of a ring. Members
+/// install a ring as the token passes, so the two then come from different rings. Their next ring must have both, and
+/// each such departure needs a fault of its own.
+///
+/// Scenario: `guest-restarts-in-the-commit`.
+pub(crate) fn is_interrupted_ring(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
+    let Some(next) = run.view_after(witness, time).filter(|view| view.members.contains(node)) else { return false };
+    let missed_a_ring = |member: usize| run.view_before(member, next).filter(|it| it.ring + RING_STEP < next.ring);
+    let Some(before) = missed_a_ring(witness).or(missed_a_ring(node)) else { return false };
+    let previous = run.record(witness).departures.iter().rfind(|(at, left)| *left == node && *at < time);
+    let since = run.with_lead(&(time..time)).start.max(before.at).max(previous.map_or(Duration::ZERO, |it| it.0));
+    // The first step hits a settled cluster, which is not installing a ring.
+    let steps = run.scenario.steps();
+    steps
+        .iter()
+        .any(|step| step.at > steps[0].at && (since..=time).contains(&step.at) && step.action.repair().is_some())
+}
+
+/// Whether two nodes part at `time` because no majority can have both. One of them must be quorate afterwards.
+///
+/// Scenario: `only-a-parted-group-has-quorum`.
+pub(crate) fn parting_keeps_quorum(run: &Run<'_>, both: Nodes, time: Duration) -> bool {
+    let needs_parting = |state: &State| state.possible_majorities().map(|it| (it & both).len()).max() == Some(1);
+    let lead = run.with_lead(&(time..time));
+    let is_quorate_apart = |view: &View| view.at >= lead.start && view.quorate && !view.members.includes(both);
+    run.conditions.during(lead.clone()).iter().any(needs_parting)
+        && both.iter().any(|node| run.record(node).views.iter().any(is_quorate_apart))
+}
+
+/// For how long after the end of a daemon "one quorate side" does not apply to its successor's ring, if there is no
+/// quorum provider. That ring has no quorum to withhold.
+///
+/// Scenario: the simulator's test `without_a_quorum_provider_a_restarted_daemon_joins_at_once`.
+pub fn restart_without_provider(bounds: Bounds) -> Duration {
+    bounds.expiry()
+}
+
+/// The longest gap under packet loss, while safe messages with this many fragments are in transit. All members must
+/// confirm each fragment, so the ring makes progress without delivering anything.
+///
+/// Scenario: the simulator's test `each_fragment_of_a_safe_message_may_add_one_bound_under_loss`.
+pub fn gap_with_safe_fragments(bounds: Bounds, fragments: u32) -> Duration {
+    bounds.gap(Cause::Silence) * (1 + fragments)
+}

@@ -1,0 +1,102 @@
+//! Each exception in its named scenario, just inside and just outside its bound. *F* is 8.03 s with three nodes.
+
+use super::{time, Story};
+use crate::Property::{self, *};
+
+#[track_caller]
+fn assert_bound(property: Property, [inside, outside]: [f64; 2], violated: impl Fn(f64) -> Vec<Property>) {
+    assert_eq!([violated(inside), violated(outside)], [vec![], vec![property]]);
+}
+
+#[test]
+fn either_end_of_a_bad_link_may_go_but_not_the_node_that_reaches_both() {
+    let start = Story::named("kept-end-of-a-bad-link-fails");
+    let without = |node, rest: &[usize]| start.clone().ring(8.0, &[node], false).ring(8.1, rest, true);
+    let wrong_end = without(3, &[1, 2]).stall(0.0, 18.0).ring(18.0, &[1, 3], true);
+    assert_eq!(wrong_end.beside(&start.clone().stall(0.0, 11.0).ring(11.0, &[1, 3], true)), []);
+    assert!(without(1, &[2, 3]).beside(&without(3, &[1, 2])).contains(&NoNeedlessLoss));
+}
+
+/// *F* + 2 s is 12.89 s with five nodes.
+#[test]
+fn several_faults_get_one_bound_each_or_the_gap_of_corosync() {
+    let gap = |seconds| Story::named("two-hosts-fail-in-turn").stall(0.0, seconds);
+    assert_bound(BoundedGap, [25.75, 26.0], |seconds| gap(seconds).beside(&gap(12.0)));
+    assert_bound(BoundedGap, [30.5, 30.75], |seconds| gap(seconds).beside(&gap(30.0)));
+}
+
+/// Node 2 has stopped, and node 3 is cut off at 10 s.
+fn split(name: &str) -> Story {
+    Story::named(name).ring(0.1, &[1, 3], true)
+}
+
+/// The promise ends at 18.53 s, and the return may take another 3 s.
+#[test]
+fn a_restarted_daemon_may_wait_for_its_promise() {
+    let start = split("restart-during-a-split").ring(10.1, &[1], false).ring(10.1, &[2], false).ring(18.0, &[3], false);
+    assert_bound(Return, [21.5, 21.6], |at| start.clone().ring(at, &[1, 2], true).violated());
+}
+
+#[test]
+fn after_a_second_removal_the_return_may_take_as_long_as_on_corosync() {
+    let out = |story: Story, at: f64| story.ring(at, &[3], false).ring(at + 0.1, &[1, 2], true);
+    let back = |first, second| {
+        out(out(Story::named("second-removal"), 8.0).ring(first, &[1, 2, 3], true), 28.0).ring(second, &[1, 2, 3], true)
+    };
+    assert_bound(Return, [36.4, 36.6], |at| back(10.0, at).beside(&back(10.0, 36.0)));
+    assert_bound(Return, [12.9, 13.1], |at| back(at, 31.0).violated());
+}
+
+#[test]
+fn a_resumed_node_has_a_short_time_to_report_its_loss_of_quorum() {
+    for (name, bound) in [("resume-during-the-removal", 8.1 + 1.6), ("resume-with-a-stopped-clock", 10.0 + 8.03)] {
+        let removed = Story::named(name).ring(8.3, &[1, 2], true);
+        assert_bound(OneQuorateSide, [bound - 0.01, bound + 0.01], |at| {
+            removed.clone().ring(at, &[3], false).violated()
+        });
+    }
+}
+
+#[test]
+fn a_boot_or_an_override_voids_a_promise_but_a_restart_does_not() {
+    for (name, winners) in [("boot-during-a-split", &[1, 2][..]), ("override-during-a-split", &[1])] {
+        let early = split(name).ring(11.0, &[1], false).ring(13.1, winners, true);
+        assert_bound(OneQuorateSide, [18.5, 18.6], |at| early.clone().ring(at, &[3], false).violated());
+    }
+    let restarted = split("restart-during-a-split").ring(13.1, &[1, 2], true).ring(18.0, &[3], false);
+    assert_eq!(restarted.violated(), [OneQuorateSide]);
+}
+
+#[test]
+fn a_side_without_the_arbiter_has_its_sync_timeout() {
+    let lost = |at| Story::named("side-loses-the-arbiter").ring(7.0, &[1], true).ring(at, &[2], false);
+    assert_bound(OneQuorateSide, [17.4, 17.6], |at| lost(at).beside(&lost(7.0)));
+}
+
+#[test]
+fn an_interrupted_ring_may_separate_two_members_once() {
+    let rejoin = |mut story: Story, at, missed_rings: u64| {
+        story.ring += 4 * missed_rings;
+        story.history.records[0].departures.push((time(at), 2));
+        story.ring(at, &[1, 2, 3], true)
+    };
+    let start = Story::named("guest-restarts-in-the-commit").ring(0.1, &[1, 2], true);
+    let once = rejoin(start.clone(), 2.5, 1);
+    assert_eq!(once.violated(), []);
+    assert_eq!([rejoin(once, 3.0, 1).violated(), rejoin(start, 2.5, 0).violated()], [[GroupsStayTogether]; 2]);
+}
+
+#[test]
+fn a_group_may_part_only_if_that_gives_it_quorum() {
+    let start = Story::named("only-a-parted-group-has-quorum").ring(0.1, &[1, 2, 3], true).ring(30.1, &[2, 3], false);
+    let parted = |quorate| start.clone().ring(33.0, &[3], false).ring(33.0, &[1, 2], quorate).violated();
+    assert_eq!([parted(true), parted(false)], [vec![], vec![GroupsStayTogether]]);
+}
+
+#[test]
+fn only_an_override_that_lowers_the_votes_allows_two_quorate_sides() {
+    assert_bound(OneQuorateSide, [1.0, 3.0], |votes| {
+        let story = Story::of(&format!("nodes 3; at 0: cut 3 - *; at 20: expected_votes {votes} on 3; end at 30"));
+        story.ring(8.0, &[3], false).ring(8.3, &[1, 2], true).ring(20.1, &[3], true).violated()
+    });
+}
