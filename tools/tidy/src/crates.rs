@@ -28,7 +28,7 @@ fn may_depend(from: &str, to: &str) -> Option<bool> {
             "ipc/client" | "ipc/connection" | "ipc/proto" | "ffi/types" => true,
             "core" => matches!(from, "tools/sim" | "tools/sendbench"),
             "daemon" => from == "tools/sendbench",
-            "tools/contract" => matches!(from, "tools/sim" | "tools/lab"),
+            "tools/contract" => matches!(from, "tools/sim" | "tools/lab" | "tools/bench"),
             "tools/lab" => from == "tools/bench",
             _ => false,
         },

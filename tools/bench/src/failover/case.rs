@@ -1,6 +1,9 @@
 //! Defines the cases of the `failover` section: the faults, the rings that they are applied to, and the goal for each
 //! result. *Service* is the percentage of test messages (probes) that reach all healthy nodes in time during a fault.
 
+use std::time::Duration;
+
+use evensong_contract::{Action, Cause, Cluster, Nodes, Paths, Step};
 use evensong_lab::lab::Config;
 
 use crate::plan::Goal;
@@ -9,14 +12,21 @@ use crate::target::Build;
 /// The node that fails. Node 1 is healthy and sends the probes.
 pub const VICTIM: usize = 2;
 /// The second node of [`Case::TwoSilent`].
-pub const SECOND_VICTIM: usize = 3;
+const SECOND_VICTIM: usize = 3;
 /// The factor by which the flapping case is observed for longer than the others. evensong removes a flapping node only
 /// after that node has caused enough stalls, which takes several outages.
 const FLAPPING_WINDOWS: f64 = 5.0;
 /// The minimum observation time, in seconds, for the goal of the flapping case to apply.
 const FLAPPING_SECONDS: f64 = 300.0;
-const TOKEN_MS: u32 = 3000;
-const SHORT_TIMEOUT_MS: u32 = 1000;
+/// The time for which a flapping node is cut off. It is then connected for the same time.
+const FLAP: Duration = Duration::from_secs(4);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time between the two faults of [`Case::TwoSilent`].
+const APART: Duration = Duration::from_secs(1);
+
+fn within(bound: Duration) -> Goal {
+    Goal::ValueAtMost(bound.as_millis() as f64 / 1e3)
+}
 
 /// A fault. Each gives one row of results per ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,11 +65,14 @@ pub enum Extra {
 impl Extra {
     /// The row's name and its goal, which the membership contract (`docs/CONTRACT.md`) sets.
     pub fn row(self, ring: Ring, case: Case) -> (String, Goal) {
-        let (figure, seconds) = match self {
-            Extra::Gap => ("longest gap", ((ring.failure_timeout() + 2.0) * 100.0).round() / 100.0),
-            Extra::Return => ("back after the repair", if case == Case::Silent { 3.0 } else { 15.0 }),
+        let bounds = ring.cluster().bounds();
+        let (figure, bound) = match self {
+            Extra::Gap => ("longest gap", bounds.gap(Cause::Silence)),
+            Extra::Return => {
+                ("back after the repair", if case == Case::Silent { bounds.back() } else { bounds.longest_wait() })
+            }
         };
-        (format!("{}: {}, {figure}", ring.name(), case.name()), Goal::ValueAtMost(seconds))
+        (format!("{}: {}, {figure}", ring.name(), case.name()), within(bound))
     }
 }
 
@@ -99,32 +112,25 @@ impl Ring {
     }
 
     /// Encrypted knet with all timers at their defaults, except for the failure timeout of `Variant::Short`.
+    pub fn cluster(self) -> Cluster {
+        Cluster {
+            failure_timeout: (self.variant == Variant::Short).then_some(SHORT_TIMEOUT),
+            ..Cluster::new(self.nodes)
+        }
+    }
+
     pub fn config(self) -> Config {
-        let config = Config::default().transport("knet").crypto("aes256", "sha256").token(TOKEN_MS);
-        let config = config.section("quorum {\n  provider: corosync_votequorum\n}");
-        match self.variant {
-            Variant::Short => config.section(&format!("evensong {{\n  failure_timeout_ms: {SHORT_TIMEOUT_MS}\n}}")),
-            _ => config,
-        }
+        evensong_lab::scenario::config(&self.cluster())
     }
 
-    /// The token timeout plus the consensus timeout, in seconds. The default `token_coefficient` is 650 ms, and the
-    /// default consensus timeout is 1.2 times the token timeout.
+    /// The token timeout plus the consensus timeout, in seconds.
     pub fn token_and_consensus(self) -> f64 {
-        (f64::from(TOKEN_MS) + 650.0 * (self.nodes - 2) as f64) * 2.2 / 1e3
-    }
-
-    /// Seconds until a silent node is removed.
-    fn failure_timeout(self) -> f64 {
-        match self.variant {
-            Variant::Short => f64::from(SHORT_TIMEOUT_MS) / 1e3,
-            _ => self.token_and_consensus(),
-        }
+        self.cluster().corosync_timeout().as_secs_f64()
     }
 
     /// The duration of [`Case::ShortCut`] in seconds.
     pub fn short_cut_seconds(self) -> f64 {
-        self.failure_timeout() * if self.variant == Variant::Short { 0.4 } else { 0.75 }
+        self.cluster().failure().as_secs_f64() * if self.variant == Variant::Short { 0.4 } else { 0.75 }
     }
 
     /// The duration of [`Case::Stopped`] in seconds.
@@ -173,18 +179,18 @@ impl Case {
 
     /// The goal, for a section that measures service for `window` seconds.
     pub fn goal(self, ring: Ring, window: f64) -> Goal {
-        let (timeout, short) = (ring.failure_timeout(), ring.variant == Variant::Short);
-        let within = |seconds: f64| Goal::ValueAtMost((seconds * 100.0).round() / 100.0);
+        let (bounds, short) = (ring.cluster().bounds(), ring.variant == Variant::Short);
+        let gap = bounds.gap(Cause::Silence).as_secs_f64();
         match self {
-            Case::Killed => within(0.5),
-            Case::Silent | Case::Rejecting => within(timeout + 0.5),
-            Case::TwoSilent => within(timeout + 1.5),
+            Case::Killed => within(bounds.gap(Cause::Crash)),
+            Case::Silent | Case::Rejecting => within(bounds.expiry()),
+            Case::TwoSilent => within(bounds.expiry() + APART),
             Case::ShortCut | Case::Stopped => Goal::Never,
             Case::Flapping if self.window(window) < FLAPPING_SECONDS => Goal::None,
             Case::Flapping => Goal::ValueAtLeast(if short { 90.0 } else { 80.0 }),
             Case::Lossy => Goal::ValueAtLeast(95.0),
             // Delivery may stop for the failure timeout plus 2 s. The probes in the rest of the window must be on time.
-            Case::Deaf => Goal::ValueAtLeast(((1.0 - (timeout + 2.0) / window).max(0.0) * 1000.0).round() / 10.0),
+            Case::Deaf => Goal::ValueAtLeast(((1.0 - gap / window).max(0.0) * 1000.0).round() / 10.0),
             Case::Idle => Goal::RatioAtMost { must: 1.0, aim: 0.5 },
         }
     }
@@ -198,6 +204,30 @@ impl Case {
             (Case::Killed | Case::Stopped | Case::Lossy, _) | (_, Variant::Default) => 0.5,
             (Case::TwoSilent, Variant::Short) => 2.5,
             (_, Variant::Short) => 1.5,
+        }
+    }
+
+    /// The fault as the steps of a scenario, if service is measured for `window` seconds. A scenario cannot express the
+    /// rejecting firewall.
+    pub fn steps(self, ring: Ring, window: f64) -> Vec<Step> {
+        let (cluster, seconds) = (ring.cluster(), Duration::from_secs_f64);
+        let cut = |node: usize| Action::Loss(100, Paths::of(node, &cluster));
+        let inward = Paths::one_way(cluster.all(), Nodes::one(VICTIM));
+        let first = |action: Action| Step { at: Duration::ZERO, action };
+        match self {
+            Case::Killed => vec![first(Action::Kill(VICTIM))],
+            Case::Silent => vec![first(cut(VICTIM))],
+            Case::TwoSilent => vec![first(cut(VICTIM)), Step { at: APART, action: cut(SECOND_VICTIM) }],
+            Case::ShortCut => cut(VICTIM).lasting(Duration::ZERO, seconds(ring.short_cut_seconds())).to_vec(),
+            Case::Stopped => Action::Hang(VICTIM).lasting(Duration::ZERO, seconds(ring.stop())).to_vec(),
+            Case::Flapping => {
+                // The trial makes the last repair itself, to time the return.
+                let steps = cut(VICTIM).recurring(Duration::ZERO..seconds(window), FLAP, FLAP);
+                steps.into_iter().filter(|step| step.at < seconds(window)).collect()
+            }
+            Case::Lossy => vec![first(Action::Loss(30, inward))],
+            Case::Deaf => vec![first(Action::Loss(100, inward))],
+            Case::Rejecting | Case::Idle => Vec::new(),
         }
     }
 

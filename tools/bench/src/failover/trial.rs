@@ -1,13 +1,12 @@
 //! One trial of the `failover` section: applies one fault to a formed ring and measures the effect. An *observer*
 //! client on each node records the memberships, quorum and test messages (probes) that it receives.
 
-use std::iter;
-
+use evensong_contract::Step;
 use evensong_lab::lab::Lab;
 use evensong_lab::observer::{now, Observer, PROBES_PER_SECOND};
-use nix::sys::signal::Signal;
+use evensong_lab::scenario::Injector;
 
-use super::case::{Case, Extra, Ring, SECOND_VICTIM, VICTIM};
+use super::case::{Case, Extra, Ring, VICTIM};
 use super::verdict::{Histories, TIMELY};
 use crate::interrupt::Interrupt;
 use crate::process::CpuMeter;
@@ -16,8 +15,6 @@ use crate::process::CpuMeter;
 const FIREWALL: &str = "table inet firewall {\n\
     chain in { type filter hook input priority 0; iifname eth0 meta l4proto udp reject; }\n\
     chain out { type filter hook output priority 0; oifname eth0 meta l4proto udp drop; }\n}\n";
-/// The seconds for which a flapping node is cut off. It is then connected for the same time.
-const FLAP: f64 = 4.0;
 /// Seconds for which a ring is watched after the last change that is expected.
 const AFTERMATH: f64 = 2.0;
 
@@ -38,6 +35,7 @@ pub struct Trial<'a> {
     ring: Ring,
     observers: Vec<Observer>,
     lab: Lab,
+    injector: Injector,
     /// The nodes whose logs are shown, each with the length of its log before the fault.
     logged: [(usize, usize); 2],
     interrupt: &'a Interrupt,
@@ -52,7 +50,9 @@ impl<'a> Trial<'a> {
         };
         lab.wait_until("all nodes are in one ring", || observers.iter_mut().all(whole));
         crate::knet::ENCRYPTED.wait_for_mtu(&lab);
-        Trial { case, ring, lab, observers, logged: [(1, 0), (VICTIM, 0)], interrupt }
+        let injector =
+            Injector::new(&ring.cluster(), lab.node(1).engine().expect("the daemons must have been started"));
+        Trial { case, ring, lab, injector, observers, logged: [(1, 0), (VICTIM, 0)], interrupt }
     }
 
     /// Applies the fault after `delay` seconds. `window` is the usual number of seconds for which timely probes are
@@ -65,10 +65,11 @@ impl<'a> Trial<'a> {
         }
         self.logged = self.logged.map(|(node, _)| (node, self.lab.node(node).log().len()));
         let (start, window) = (now(), self.case.window(window));
+        let steps = self.case.steps(self.ring, window);
         let figure = match self.case {
-            Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => self.recovery(),
-            Case::ShortCut | Case::Stopped => self.count_removals(),
-            Case::Flapping | Case::Lossy | Case::Deaf => self.service(window),
+            Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => self.recovery(&steps),
+            Case::ShortCut | Case::Stopped => self.count_removals(&steps),
+            Case::Flapping | Case::Lossy | Case::Deaf => self.service(&steps, window),
             Case::Idle => self.idle(window / 6.0),
         };
         let killed = (self.case == Case::Killed).then_some(VICTIM);
@@ -107,24 +108,22 @@ impl<'a> Trial<'a> {
         self.interrupt.sleep((time - now()).max(0.0))
     }
 
-    /// Isolates each of these nodes from all other nodes.
-    fn isolate(&self, victims: &[usize]) {
-        let rest = Vec::from_iter((1..=self.ring.nodes).filter(|node| !victims.contains(node)));
-        self.lab.split(&Vec::from_iter(victims.chunks(1).chain(iter::once(&rest[..]))));
+    /// Takes each step at its time after `start`.
+    fn play(&mut self, start: f64, steps: &[Step]) -> Result<(), String> {
+        for step in steps {
+            self.sleep_until(start + step.at.as_secs_f64())?;
+            self.injector.take(&self.lab, &[*step]);
+        }
+        Ok(())
     }
 
     /// Seconds from the fault to the new membership on all healthy nodes.
-    fn recovery(&mut self) -> Result<f64, String> {
+    fn recovery(&mut self, steps: &[Step]) -> Result<f64, String> {
         let start = now();
-        match self.case {
-            Case::Killed => self.lab.node(VICTIM).signal(Signal::SIGKILL),
-            Case::Rejecting => self.lab.rules(VICTIM, FIREWALL),
-            _ => self.isolate(&[VICTIM]),
+        if self.case == Case::Rejecting {
+            self.lab.rules(VICTIM, FIREWALL);
         }
-        if self.case == Case::TwoSilent {
-            self.sleep_until(start + 1.0)?;
-            self.isolate(&[VICTIM, SECOND_VICTIM]);
-        }
+        self.play(start, steps)?;
         let limit = 2.0 * self.ring.token_and_consensus() + 10.0;
         while now() < start + limit {
             if let Some(time) = self.histories().recovered() {
@@ -139,7 +138,7 @@ impl<'a> Trial<'a> {
     /// Seconds from the repair of the network until all nodes are in one quorate ring.
     fn repair(&mut self) -> Result<f64, String> {
         let (start, limit) = (now(), 2.0 * self.ring.token_and_consensus() + 20.0);
-        self.lab.heal();
+        self.lab.set_path_losses(&[]);
         while now() < start + limit {
             if let Some(time) = self.histories().reunited() {
                 return Ok((time - start).max(0.0));
@@ -150,17 +149,9 @@ impl<'a> Trial<'a> {
     }
 
     /// Counts the node removals that a brief fault causes.
-    fn count_removals(&mut self) -> Result<f64, String> {
+    fn count_removals(&mut self, steps: &[Step]) -> Result<f64, String> {
         let start = now();
-        if self.case == Case::Stopped {
-            self.lab.node(VICTIM).pause();
-            self.sleep_until(start + self.ring.stop())?;
-            self.lab.node(VICTIM).resume();
-        } else {
-            self.isolate(&[VICTIM]);
-            self.sleep_until(start + self.ring.short_cut_seconds())?;
-            self.lab.heal();
-        }
+        self.play(start, steps)?;
         // A hung ring would not remove any node either, so check that it delivers again.
         self.observers[0].send(1);
         self.sleep_until(start + self.ring.token_and_consensus() + AFTERMATH)?;
@@ -172,23 +163,12 @@ impl<'a> Trial<'a> {
     }
 
     /// The percentage of timely probes while the fault lasts.
-    fn service(&mut self, window: f64) -> Result<f64, String> {
-        match self.case {
-            Case::Lossy => self.lab.loss(VICTIM, 30),
-            Case::Deaf => self.lab.rules(VICTIM, "add rule netdev lab loss drop"),
-            _ => self.isolate(&[VICTIM]),
-        }
+    fn service(&mut self, steps: &[Step], window: f64) -> Result<f64, String> {
+        // The fault begins before the first probe.
+        self.play(now(), &steps[..1])?;
         let (start, probes) = (now(), (window * PROBES_PER_SECOND).ceil() as usize);
         self.observers[0].send(probes);
-        let flaps = if self.case == Case::Flapping { (window / FLAP).ceil() as u32 } else { 0 };
-        for flap in 1..flaps {
-            self.sleep_until(start + f64::from(flap) * FLAP)?;
-            if flap % 2 == 1 {
-                self.lab.heal();
-            } else {
-                self.isolate(&[VICTIM]);
-            }
-        }
+        self.play(start, &steps[1..])?;
         self.sleep_until(start + window + TIMELY)?;
         Ok(self.histories().service(probes))
     }
