@@ -18,6 +18,8 @@ TEST_ARGS  ?=
 SIM_ARGS   ?=
 SCENARIOS  ?=
 SCENARIO   ?=
+KIND       ?= faults
+FRONTIER   ?=
 SEED       ?= 1
 SCHEDULES  ?= 30
 RELEASES   ?= bookworm trixie
@@ -28,8 +30,27 @@ SOAK_SECONDS ?= 14400
 # step, the second to the search in which service synchronization is never interrupted.
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
-VERIFY = deny loom mutations sim-contract sim-failover sim-relay sim-large quorum-search fuzz bench-check test-lib32 test-slow \
-         lab-scenarios lab-compare lab-self-check test-without-corosync test-upgrade test-packages test-cts test-vm test-rpm test-emulated
+# The long sweeps play one in this many of their seeds.
+ONE_IN ?= 1
+seeds = $$((($(1) + $(ONE_IN) - 1) / $(ONE_IN)))
+SIM = $(CARGO) run -q --profile plain -p evensong-sim --
+# The searches of the membership contract, each with its number of seeds.
+SEARCHES = faults:1000 slow:200 longer:200 operator:200 network:200
+# libknet has fixed times of its own, so corosync does not pass the search with longer timeouts.
+SELF_CHECKS = $(filter-out longer:%,$(SEARCHES))
+
+# The parts of the gates. In make verify, the computing parts run at idle priority beside the waiting ones. The others
+# run alone, because they measure time or need both CPUs.
+VERIFY_ALONE     = deny test-loaded bench-check
+VERIFY_WAITING   = test-upgrade test-stack lab-contract test-lib32 fuzz
+VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-large mutations quorum-search loom
+VERIFY_PLATFORMS = test-without-corosync test-packages test-cts test-vm test-rpm test-emulated
+SOAK = quorum-search sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check lab-slow
+# $(call gate,SETTINGS) runs the stages that follow it. The settings reach the parts through the environment. A part's
+# result also depends on the variables in GATE_VARIABLES.
+GATE_VARIABLES = ONE_IN FUZZ_SECONDS QUORUM_DEPTHS RELEASE_TREE RELEASES SCENARIOS SCENARIO KIND SEED SCHEDULES ARCHES \
+                 DAEMON CTS_ARGS TEST_ARGS GENERATIONS
+gate = $(1) EVENSONG_REQUIRE_ALL=1 GATE_SETTINGS="$(foreach name,$(GATE_VARIABLES),$(name)=$($(name)))" bash tools/gate.sh $@
 LOAD_PROFILES = congestion readers reader-faults
 
 # ORIGINAL=1 is a synonym of COROSYNC=1
@@ -54,6 +75,21 @@ SYSTEM_PACKAGES := c-tests evensong-bench evensong-headers corosync-notifyd
 SYSTEM_TESTS    := $(SYSTEM_PACKAGES:%=-p %) --no-default-features
 UNIT_TESTS      := --workspace --exclude evensong-sim $(SYSTEM_PACKAGES:%=--exclude %)
 SIM_TESTS       := -p evensong-sim
+
+# TEST_ARGS runs in those of the three builds that have the test programs which it names.
+TEST_WORDS    = $(subst --test ,--test=,$(strip $(TEST_ARGS)))
+TEST_PROGRAMS = $(patsubst --test=%,%,$(filter --test=%,$(TEST_WORDS)))
+SYSTEM_DIRS  := c-tests tools/bench tools/headers
+UNIT_DIRS    := core daemon ffi/* ipc/*
+# $(call programs_in,DIRECTORIES)
+programs_in = $(strip $(foreach name,$(TEST_PROGRAMS),\
+    $(if $(wildcard $(1:%=%/tests/$(name).rs) $(1:%=%/tests/$(name)/main.rs)),$(name))))
+# $(call run_selected,BUILD,DIRECTORIES)
+run_selected = $(if $(if $(TEST_PROGRAMS),$(call programs_in,$(2)),all),\
+    $(CARGO) test $(1) $(addprefix --test=,$(call programs_in,$(2))) $(filter-out --test=%,$(TEST_WORDS)))
+# Other ways to select packages or targets, and unknown programs, are left to cargo.
+NEEDS_WORKSPACE = $(filter -p --package% --exclude% --bin% --example% --release --profile% --features%,$(TEST_WORDS)) \
+    $(filter-out $(call programs_in,$(SYSTEM_DIRS) $(UNIT_DIRS) tools/sim),$(TEST_PROGRAMS))
 
 # The one unit test that is too long for make check.
 LONG_UNIT_TEST := a_ring_recovers_from_random_corruption
@@ -86,7 +122,8 @@ report_inherited = $(foreach name,$(1),$(if $(and $(filter environment,$(origin 
 .PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-cts test-vm test-rpm test-emulated abi compare clean bench-publish bench-docs \
         test-selected test-unit-rest test-parallel test-foreground test-system test-sim test-timed test-without-corosync bench-check \
-        verify deny test-slow sim-hashes sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check
+        verify deny test-slow sim-hashes sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check \
+        verify-platforms test-loaded test-stack lab-contract lab-slow lab-frontier soak-sweeps soak-random
 
 all: stage
 
@@ -105,21 +142,25 @@ help:
 	@echo 'make bench-check   a short benchmark that fails if it cannot compare with corosync'
 	@echo 'make test-upgrade  build releases 0.1.0 to 0.4.0 from git history and run their clients and daemons with this build'
 	@echo '                   (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
-	@echo 'make verify        the checks that are too long for CI: $(VERIFY)'
+	@echo 'make verify        the checks that are too long for CI, in about an hour; needs root, and can be resumed'
+	@echo 'make verify-platforms  the checks in containers, virtual machines and emulators; can be resumed'
 	@echo 'make test-slow     the tests of make verify that need no release; needs root and make deps COROSYNC=1'
 	@echo 'make deny          check the licences and duplicate versions of dependencies; needs cargo-deny'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
-	@echo 'make sim-contract  the membership contract in the simulator: 1000 random schedules, and the explorer at depth two'
+	@echo 'make sim-contract  the membership contract in the simulator: the random searches, and the explorer at depth two'
+	@echo 'make lab-contract  the scenario files on real daemons, without the comparison with corosync; needs root'
 	@echo 'make lab-scenarios the scenario files on real daemons, beside corosync; needs root (SCENARIO=FILE: only this one)'
-	@echo 'make lab-compare   random fault schedules on real daemons, beside corosync; needs root (SEED=1 SCHEDULES=30)'
+	@echo 'make lab-compare   random fault schedules on real daemons, beside corosync; needs root (KIND=faults SEED=1 SCHEDULES=30)'
 	@echo 'make lab-self-check the same with corosync on both sides, which must raise no alarm'
+	@echo 'make lab-slow      slow clusters on real corosync, which must tolerate them'
+	@echo 'make lab-frontier  the worst delay, loss and so on that each daemon tolerates; can be resumed (FRONTIER=jitter)'
 	@echo 'make sim-failover  50,000 simulated clusters with one bad node'
 	@echo 'make sim-relay     20,000 simulated clusters that relay bulk data under faults'
 	@echo 'make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
 	@echo 'make sim-hashes    a hash of 200 simulated runs per profile, which a pure restructuring keeps'
 	@echo 'make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
-	@echo 'make soak          the quorum search, real daemons under restarts and partitions for STORM_SECONDS=1800,'
+	@echo 'make soak          the whole sweeps, the comparisons on real daemons, restarts and partitions for STORM_SECONDS=1800,'
 	@echo '                   then the simulator with new seeds for SOAK_SECONDS=14400'
 	@echo 'make mutations     disable one protocol rule at a time; the simulator must detect each'
 	@echo 'make loom          model-check the wake-up protocol of the shared-memory ring buffers'
@@ -196,7 +237,13 @@ test: need
 	    echo "$$(sort -u '$(SKIP_LOG)' | wc -l) skipped in whole or in part"; exit $$status
 
 test-selected: stage
+ifeq ($(strip $(NEEDS_WORKSPACE)),)
+	$(call run_selected,$(SYSTEM_TESTS),$(SYSTEM_DIRS))
+	$(call run_selected,$(UNIT_TESTS),$(UNIT_DIRS))
+	$(call run_selected,--profile plain $(SIM_TESTS),tools/sim)
+else
 	$(CARGO) test --workspace $(TEST_ARGS)
+endif
 
 # The examples in the documentation run on the staged daemon.
 test-unit-rest: stage
@@ -231,14 +278,21 @@ test-upgrade: need stage $(addsuffix /built,$(filter $(RELEASE_BUILDS),$(RELEASE
 	        -- --ignored --skip from_corosync || status=1; \
 	done; exit $$status
 
-# One at a time, since some measure time; each runs even if an earlier one failed.
+verify: ONE_IN = 10
 verify: FUZZ_SECONDS = 30
-verify:
-	EVENSONG_REQUIRE_ALL=1 $(MAKE) --no-print-directory -j1 --keep-going $(VERIFY) FUZZ_SECONDS=$(FUZZ_SECONDS)
+verify: need stage
+	@$(call gate,ONE_IN=$(ONE_IN) FUZZ_SECONDS=$(FUZZ_SECONDS)) '$(VERIFY_ALONE)' '$(VERIFY_WAITING) + $(VERIFY_COMPUTING)'
 
-test-slow: need stage
-	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast --test commands --test event_loop --test rolling --test stack \
-	    -- --ignored --skip from_a_release --test-threads 1 --show-output
+verify-platforms:
+	@$(call gate) '$(VERIFY_PLATFORMS)'
+
+test-slow:
+	@$(MAKE) --no-print-directory -j1 --keep-going test-loaded test-stack
+
+test-loaded: SLOW_TESTS = --test commands --test event_loop
+test-stack: SLOW_TESTS = --test rolling --test stack
+test-loaded test-stack: need stage
+	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast $(SLOW_TESTS) -- --ignored --skip from_a_release --test-threads 1 --show-output
 
 deny:
 	@$(CARGO) deny --version >/dev/null 2>&1 || { echo 'cargo-deny is missing: cargo install --locked cargo-deny' >&2; exit 1; }
@@ -253,53 +307,66 @@ target/release-%/built:
 	touch $@
 
 sim:
-	$(CARGO) run -q --profile plain -p evensong-sim -- $(if $(SIM_ARGS),$(SIM_ARGS),--seeds 300 --keep-going)
+	$(SIM) $(if $(SIM_ARGS),$(SIM_ARGS),--seeds 300 --keep-going)
 
 sim-check:
 	$(run_sim_tests)
 
 # Each command runs even if an earlier one failed.
 sim-contract:
-	@status=0; for suite in 'search --seeds 1000' 'self-check --seeds 1000' 'explore --depth 2'; do \
-	    $(CARGO) run -q --profile plain -p evensong-sim -- contract $$suite || status=1; \
-	done; exit $$status
+	@status=0; for run in $(SEARCHES:%=search:%) $(SELF_CHECKS:%=self-check:%); do set -- $$(echo $$run | tr : ' '); \
+	    $(SIM) contract $$1 --kind $$2 --seeds $(call seeds,$$3) || status=1; \
+	done; $(SIM) contract explore --depth 2 --one-in $(ONE_IN) && exit $$status
 
 # $(call run_in_lab,FILTER)
-run_in_lab = EVENSONG_REQUIRE_ALL=1 EVENSONG_SEED='$(SEED)' EVENSONG_SCHEDULES='$(SCHEDULES)' \
+run_in_lab = EVENSONG_REQUIRE_ALL=1 EVENSONG_KIND='$(KIND)' EVENSONG_SEED='$(SEED)' EVENSONG_SCHEDULES='$(SCHEDULES)' \
              $(CARGO) test $(SYSTEM_TESTS) --test scenarios -- --ignored --test-threads 1 --nocapture $(1)
 
 lab-scenarios: need stage
 	$(if $(SCENARIO),EVENSONG_SCENARIO='$(abspath $(SCENARIO))' )$(call run_in_lab,files_on_)
 
+lab-contract: need stage
+	$(if $(SCENARIO),EVENSONG_SCENARIO='$(abspath $(SCENARIO))' )$(call run_in_lab,files_within_)
+
+lab-frontier: need stage
+	EVENSONG_FRONTIER='$(FRONTIER)' $(call run_in_lab,frontier::)
+
 lab-compare: need stage
 	$(call run_in_lab,random_schedules)
 
-lab-self-check: need stage
+lab-slow: override KIND = slow
+lab-self-check lab-slow: need stage
 	$(call run_in_lab,corosync_beside_itself)
 
 sim-failover:
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile failover --seeds 50000 --keep-going
+	$(SIM) --profile failover --seeds $(call seeds,50000) --keep-going
 
 sim-relay:
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile relay --seeds 20000 --keep-going
+	$(SIM) --profile relay --seeds $(call seeds,20000) --keep-going
 
 sim-large:
 	$(CARGO) test --profile plain -p evensong-sim --test scripted -- --ignored large:: relay::
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile large --seeds 500 --keep-going
+	$(SIM) --profile large --seeds $(call seeds,500) --keep-going
 
 sim-hashes:
 	@for profile in mixed membership plain hostile links saf failover $(LOAD_PROFILES); do \
-	    report=$$($(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seeds 200) || { echo "$$report"; exit 1; }; \
+	    report=$$($(SIM) --profile $$profile --seeds 200) || { echo "$$report"; exit 1; }; \
 	    echo "$$profile: $$(echo "$$report" | grep '^trace hash')"; \
 	done
 
 quorum-search:
 	QUORUM_DEPTHS='$(QUORUM_DEPTHS)' $(CARGO) test --profile plain -p evensong-core --lib deep_search -- --ignored --nocapture
 
+soak:
+	@$(MAKE) --no-print-directory -j1 --keep-going soak-sweeps soak-random
+
+soak-sweeps:
+	@$(call gate) '$(SOAK)'
+
 # First the property tests and the tests on real daemons, including the storm of restarts and partitions. Then the
 # simulator, with a quarter of SOAK_SECONDS for each of: ordinary runs; knet links, SA Forum services and failover; flow
 # control; and runs with half an hour of continuous faults.
-soak: need stage quorum-search
+soak-random: need stage
 	export PROPTEST_RNG_SEED="$$(date +%s)"; echo "PROPTEST_RNG_SEED=$$PROPTEST_RNG_SEED"; \
 	    PROPTEST_CASES=4096 $(CARGO) test $(UNIT_TESTS) --tests
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
@@ -307,17 +374,17 @@ soak: need stage quorum-search
 	$(CARGO) test $(SYSTEM_TESTS) --test diagnosis -- --ignored
 	EVENSONG_SEED="$$(date +%s)" EVENSONG_SEEDS=100 $(CARGO) test $(SYSTEM_TESTS) --test differential -- --include-ignored
 	EVENSONG_LAB_KNET=1 $(CARGO) test $(SYSTEM_TESTS) --test backpressure -- --skip over_knet
-	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(date +%s)000000" --seeds 1000000000 \
+	$(SIM) --seed "$$(date +%s)000000" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
 	for profile in links saf failover; do \
-	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seed "$$(date +%s)000000" \
+	    $(SIM) --profile $$profile --seed "$$(date +%s)000000" \
 	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 12)) --keep-going || exit; \
 	done
 	for profile in $(LOAD_PROFILES) $(LOAD_PROFILES:%='% --knet'); do \
-	    $(CARGO) run -q --profile plain -p evensong-sim -- --profile $$profile --seed "$$(date +%s)000000" \
+	    $(SIM) --profile $$profile --seed "$$(date +%s)000000" \
 	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 24)) --keep-going || exit; \
 	done
-	$(CARGO) run -q --profile plain -p evensong-sim -- --profile storm --seed "$$(date +%s)" --seeds 1000000000 \
+	$(SIM) --profile storm --seed "$$(date +%s)" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
 
 # Disabling protocol rules needs a cargo feature of the core, so this build has its own target directory.

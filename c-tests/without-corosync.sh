@@ -61,7 +61,7 @@ prepare_user() {
 	cd "$tree"
 }
 
-# Drop the settings that `make verify` passes down: they forbid skipping the tests that need corosync.
+# Drop the settings that `make verify-platforms` passes down: they forbid skipping the tests that need corosync.
 unset EVENSONG_REQUIRE_ALL EVENSONG_REQUIRE_LAB EVENSONG_REQUIRE_ORIGINAL COROSYNC ORIGINAL MAKEFLAGS
 hide_corosync
 # The C programs that earlier runs compiled could depend on the hidden files.

@@ -125,3 +125,24 @@ fn a_measurement_is_repeated_only_after_a_stall_of_the_host() {
         assert_eq!((done.stdout.matches("run: ").count(), done.code()), (runs, Some(status)), "{done:?}");
     }
 }
+
+#[test]
+fn a_gate_runs_every_part_and_repeats_only_what_has_not_passed_on_the_same_sources() {
+    let tree = tempfile::tempdir().expect("a directory");
+    let write = |name: &str, text: &str| std::fs::write(tree.path().join(name), text).expect("it is writable");
+    write("Makefile", "first second idle:\n\techo $@ >>target/runs; [ $@ != first ] || [ -e target/repaired ]\n");
+    let gate = |settings: &str| {
+        let script =
+            r#"cd "$1" && bash "$2" gate 'first second + idle' >&2; echo $? $(sort target/runs); : >target/runs"#;
+        let shell = Program::new("sh").args(["-c", script, "sh"]).arg(tree.path());
+        let shell = shell.arg(c_tests::stage::root().join("tools/gate.sh")).env_remove("MAKEFLAGS");
+        shell.env("GATE_SETTINGS", settings).run()
+    };
+    let failed = gate("");
+    assert_eq!(failed.stdout, "1 first idle second\n");
+    assert!(failed.stderr.contains("FAILED, see target/gate/first.log"), "{}", failed.stderr);
+    write("target/repaired", "");
+    assert_eq!([gate("").stdout, gate("").stdout], ["0 first\n", "0\n"]);
+    write("source", "");
+    assert_eq!([gate("").stdout, gate("ONE_IN=1").stdout], ["0 first idle second\n"; 2]);
+}
