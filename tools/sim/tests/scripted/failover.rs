@@ -123,7 +123,9 @@ fn three_nodes_survive_the_longest_documented_silence_and_hang() {
         let cuts = [Direction::In, Direction::Out, Direction::Both].map(NodeFault::Cut);
         let silences = cuts.into_iter().chain([NodeFault::Freeze, NodeFault::Blackout]).map(|fault| (fault, silence));
         for (fault, ms) in silences.chain([(NodeFault::Stall, 7990)]) {
-            assert!(!case.measure_fault(fault, ms).2, "{case:?}, {fault:?}");
+            let mut world = World::new(case.options(), 0);
+            assert_eq!(Trial::play(&mut world, Plan::new(case.bad, fault, ms * MILLI)), Ok(()), "{case:?}, {fault:?}");
+            assert_eq!(world.checker.most_removals(), 0, "{case:?}, {fault:?}");
         }
     }
 }
