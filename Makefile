@@ -42,9 +42,9 @@ SELF_CHECKS = $(filter-out longer:%,$(SEARCHES))
 # The parts of the gates. In make verify, the computing parts run at idle priority beside the waiting ones. The others
 # run alone, because they measure time or need both CPUs.
 VERIFY_ALONE     = deny test-loaded bench-check
-VERIFY_WAITING   = test-upgrade test-stack lab-contract test-lib32 fuzz
-VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-large mutations quorum-search loom
-VERIFY_PLATFORMS = test-without-corosync test-packages test-cts test-vm test-rpm test-emulated
+VERIFY_WAITING   = test-upgrade test-stack lab-contract
+VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-large mutations loom fuzz
+VERIFY_PLATFORMS = test-lib32 test-without-corosync test-packages test-cts test-vm test-rpm test-emulated
 SOAK = quorum-search sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check lab-slow
 # $(call gate,SETTINGS) runs the stages that follow it. The settings reach the parts through the environment. A part's
 # result also depends on the variables in GATE_VARIABLES.
