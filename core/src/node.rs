@@ -387,7 +387,7 @@ impl Node {
     /// Tells the membership protocol which sets of nodes can be quorate.
     fn update_quorum_rule(&mut self) {
         let rule = self.control.registry.instance::<Votequorum>().quorum_rule(&self.shared.config);
-        self.shared.ring.membership_mut().set_rule(rule);
+        self.shared.ring.set_quorum_rule(rule);
     }
 
     /// Tells votequorum when the membership protocol starts or stops suspending this node's quorum.

@@ -28,61 +28,40 @@
 //!
 //! # Structure
 //!
-//! [`Membership`] owns the [`State`], and delegates the decisions to these parts:
+//! [`Membership`] owns the [`State`], and connects four parts:
 //!
-//! | part | decides |
+//! | folder | job |
 //! |---|---|
-//! | `Round` | when a gather has reached consensus; in a classic gather, its `Lists` also determine the members |
-//! | `Negotiation` | whether a ring is leased, and its timeouts |
-//! | `Exchange` | which status frames prove that their sender is alive and in contact |
-//! | `Monitor` | which members to reject, from `Leases`, their `Responses` and the functions of `verdict` |
-//! | `Promises` | whether a ring would break a promise; no ring is adopted without its `Permit` |
-//! | `Suspension` | when clients are told that this node is not quorate, regardless of the votes |
-//! | `Peers` | which foreign nodes may join, from the `Candidacy` and the stall `Budget` of each |
-//! | `Admission` | when a merge has failed |
+//! | `totem` | Gather, commit and recovery form a ring, as in corosync. |
+//! | `lease` | `Leases` has the promises made and held. It permits each ring, and says when quorum may be reported. |
+//! | `contact` | Answers, round trips and stalls are evidence, with no power to act. |
+//! | `admission` | Foreign nodes are checked, and rings merge. |
 //!
-//! Further methods of `Membership` are in `gather`, `commit`, `routing`, `statuses`, `merging` and `report`.
+//! `statuses` passes the status frames to these parts. `Monitor::reject` is the only way to reject a member, and its
+//! `Cause` names the proof, timeout or setting that allows it.
 
 mod admission;
-mod budget;
-mod candidacy;
 mod cause;
-mod commit;
-mod exchange;
-mod gather;
-mod lists;
-mod merging;
+mod contact;
+mod lease;
 mod monitor;
-mod negotiation;
-mod origin;
-mod pacer;
-mod peers;
-mod promises;
 mod report;
-mod responses;
-mod round;
-mod routing;
-mod stall;
-mod state;
 mod statuses;
-mod suspension;
-mod table;
-mod verdict;
-mod visits;
+mod totem;
 
 use evensong_proto::ids::{NodeId, RingId};
 
-use self::candidacy::PERIOD;
+use self::admission::candidacy::PERIOD;
+use self::admission::Admission;
 use self::cause::Cause;
-use self::exchange::Exchange;
-use self::merging::Admission;
+use self::contact::exchange::Exchange;
+use self::contact::peers::Peers;
 use self::monitor::Monitor;
 pub use self::monitor::SyncWait;
-use self::negotiation::Negotiation;
-use self::peers::Peers;
-use self::round::Round;
-pub use self::state::Transition;
-use self::state::{Demand, State};
+use self::totem::negotiation::Negotiation;
+use self::totem::round::Round;
+pub use self::totem::state::Transition;
+use self::totem::state::{Demand, State};
 use super::detector::Suspicion;
 use super::env::{log, Call, Env, Outputs, View};
 use super::mutation::Mutation;
@@ -220,7 +199,7 @@ impl Membership {
 
     pub fn start(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         (self.state == State::Idle).then(|| {
-            self.monitor.leases.promises.inherit(std::mem::take(&mut self.inherited), call.env.now);
+            self.monitor.leases.inherit(std::mem::take(&mut self.inherited), call.env.now);
             self.enter_gather(call)
         })
     }
@@ -251,8 +230,14 @@ impl Membership {
         }
     }
 
-    /// Stores the quorum rule of the last synchronized ring.
-    pub fn set_rule(&mut self, rule: QuorumRule) {
+    /// Stores the quorum rule of the last synchronized ring. If the installed ring has just reported quorum, this
+    /// asserts the safety rule.
+    pub fn set_rule(&mut self, rule: QuorumRule, env: &Env) {
+        let has_quorum = |rule: &QuorumRule| rule.quorate_members.as_ref() == Some(&self.members);
+        let is_reported = self.state == State::Settled && has_quorum(&rule) && !has_quorum(&self.rule);
+        if is_reported && env.rules.on(Mutation::PromiseWait) {
+            self.monitor.leases.assert_may_be_quorate(env.now);
+        }
         self.rule = rule;
         self.update_protection();
     }
@@ -337,7 +322,7 @@ impl Membership {
 
     #[inline]
     pub fn next_timer(&self) -> Timer {
-        let leases = self.monitor.pacer.next_timer().min(self.monitor.suspension.next_timer()).min(self.permit);
+        let leases = self.monitor.pacer.next_timer().min(self.monitor.leases.next_timer()).min(self.permit);
         let others =
             self.merge_detect.min(self.round.next_timer()).min(self.admission.timer).min(self.negotiation.renew);
         Some(leases.min(others)).filter(|_| self.is_started()).unwrap_or_default()
@@ -373,7 +358,7 @@ impl Membership {
             Some(Demand::Review)
         } else if self.admission.timer.expire(due) {
             self.check_foreign(call)
-        } else if self.monitor.suspension.expire(due) || !self.negotiation.renew.expire(due) {
+        } else if self.monitor.leases.expire(due) || !self.negotiation.renew.expire(due) {
             None
         } else if !self.is_operational() {
             self.negotiation.renew.set(call.env.now.after(PERIOD));

@@ -55,6 +55,7 @@ use crate::seq::Seq;
 pub use crate::stats::RingCounters;
 use crate::stats::WindowStats;
 use crate::time::Instant;
+use crate::votes::QuorumRule;
 use crate::wire::bundle;
 use crate::wire::commit::CommitToken;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY, RELAYED};
@@ -786,7 +787,12 @@ impl<M> Ring<M> {
         &self.membership
     }
 
-    /// The membership protocol, for passing it the quorum rule and the state of synchronization.
+    /// Stores the quorum rule, which also says whether the clients have been told that this node has quorum.
+    pub fn set_quorum_rule(&mut self, rule: QuorumRule) {
+        self.membership.set_rule(rule, &self.env);
+    }
+
+    /// The membership protocol, for passing it the state of synchronization.
     pub fn membership_mut(&mut self) -> &mut Membership {
         &mut self.membership
     }

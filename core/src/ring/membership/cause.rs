@@ -1,5 +1,14 @@
 //! The reasons for which this node rejects a member of a leased ring, that is, leaves it out of the next ring.
 //!
+//! Every removal gets a node fenced, so no judgement of evensong's own is a reason. Each cause is one of these:
+//!
+//! | ground | causes |
+//! |---|---|
+//! | proof that the daemon has ended | `Ended`, `Left` |
+//! | an expired timeout of the operator | `Silent`, `Outvoted`, `StallLimit`, `Resigned` |
+//! | another node's decision on one of those grounds | `MovedOn`, `Reported`, `RejectsThisNode`, `Conflict`, `Omitted` |
+//! | a setting | `StallBudget` |
+//!
 //! The terms promise, lease and sentinel are defined in the parent module.
 
 use std::fmt;
@@ -30,8 +39,10 @@ pub enum Cause {
     RejectsThisNode,
     /// Either the member or the given node has rejected the other, so only one of them can stay.
     Conflict(NodeId),
-    /// The member has stalled the ring too often or for too long.
-    Stalls { count: u32, total: Span },
+    /// The member has caused one stall of this length, which exceeds the stall limit.
+    StallLimit(Span),
+    /// The member has used up the stall budget.
+    StallBudget { count: u32, total: Span },
     /// This node leaves its ring, and so rejects all other members.
     Resigned,
     /// The nodes agreed on a ring without the member, or abandoned the ring that it was to join.
@@ -44,6 +55,11 @@ impl Cause {
         matches!(self, Cause::Ended | Cause::Left | Cause::MovedOn | Cause::Reported(_))
     }
 
+    /// Whether the member is accused of stalling the ring.
+    pub fn is_stall(self) -> bool {
+        matches!(self, Cause::StallLimit(_) | Cause::StallBudget { .. })
+    }
+
     /// The departure to record for `node`; `None` if this node only follows the others' decision or is leaving itself.
     pub fn observation(self, node: NodeId) -> Option<Observation> {
         let reason = match self {
@@ -51,7 +67,7 @@ impl Cause {
             Cause::Left => Departure::Stopped,
             Cause::Silent(_) | Cause::Outvoted(_) => Departure::Silent,
             Cause::MovedOn | Cause::RejectsThisNode | Cause::Conflict(_) => Departure::Separated,
-            Cause::Stalls { .. } => Departure::Stalls,
+            Cause::StallLimit(_) | Cause::StallBudget { .. } => Departure::Stalls,
             Cause::Reported(_) | Cause::Resigned | Cause::Omitted => return None,
         };
         Some(Observation::Departure { node, reason, detail: self.to_string() })
@@ -70,7 +86,8 @@ impl fmt::Display for Cause {
             Cause::Outvoted(time) => write!(out, "no promise for {} ms, so this node steps down", ms(time)),
             Cause::RejectsThisNode => write!(out, "it has given up this node"),
             Cause::Conflict(with) => write!(out, "it cannot share a ring with node {}", with.0),
-            Cause::Stalls { count, total } => {
+            Cause::StallLimit(total) => Cause::StallBudget { count: 1, total }.fmt(out),
+            Cause::StallBudget { count, total } => {
                 write!(out, "it has stalled the ring for {} ms in {count} stalls", ms(total))
             }
             Cause::Resigned => write!(out, "this node leaves the ring"),

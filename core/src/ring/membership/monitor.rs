@@ -18,13 +18,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use evensong_proto::ids::NodeId;
 
 use super::cause::Cause;
-use super::pacer::Pacer;
-use super::peers::Peers;
-use super::stall::{StallClock, STALL};
-use super::state::{Demand, State};
-use super::suspension::Suspension;
-use super::table::{Leases, Member};
-use super::verdict::{self, Evidence, Record};
+use super::contact::pacer::Pacer;
+use super::contact::peers::Peers;
+use super::contact::stall::{StallClock, STALL};
+use super::contact::verdict::{self, Evidence, Record};
+use super::lease::{Leases, Member};
+use super::totem::state::{Demand, State};
 use crate::config::MAX_MESSAGES;
 use crate::output::LogLevel;
 use crate::ring::env::{log, Env, Outputs};
@@ -94,7 +93,6 @@ pub struct Monitor {
     pub leases: Leases,
     pub stalls: StallClock,
     pub pacer: Pacer,
-    pub suspension: Suspension,
     pub sync: SyncWait,
     /// The ring's highest sequence number at the last check, and when it was seen to grow.
     high: (Seq, Instant),
@@ -153,7 +151,7 @@ impl Monitor {
             (flag::RECEIVING, self.receiving),
             (flag::WAITING, self.suspects > 0),
             (flag::WAITING_FOR_MANY, self.suspects > 1),
-            (flag::ACCUSES, self.leases.all().any(|(_, it)| matches!(it.rejected, Some(Cause::Stalls { .. })))),
+            (flag::ACCUSES, self.leases.all().any(|(_, it)| it.rejected.is_some_and(Cause::is_stall))),
             (flag::DEVICE, self.sync.device && *state == State::Synchronizing),
         ];
         flags.iter().filter(|(_, set)| *set).fold(0, |all, (flag, _)| all | flag)
@@ -203,7 +201,7 @@ impl Monitor {
         // Frames have queued up during the pause. Extra time to read them is granted only if all members' promises to
         // this node have lapsed anyway. It grows with the time since the last of them lapsed.
         self.leases.update();
-        let lapsed = self.leases.all().map(|(_, member)| now.since(Leases::lapses_at(member, terms))).min();
+        let lapsed = self.leases.all().map(|(_, member)| now.since(self.leases.lapses_at(member, terms))).min();
         let reading = (lapsed.unwrap_or_default() / READING_SPEEDUP).min(READING_MAX);
         self.pacer.resume(terms.margin() + round_trip.min(terms.margin()) * 2 + reading, now);
         self.leases.excuse_all(now);
@@ -218,8 +216,8 @@ impl Monitor {
             return (Poll::None, None);
         };
         self.leases.update();
-        if self.suspension.is_active() && *scene.state == State::Settled && self.has_lease(scene) {
-            self.suspension.on_renewal();
+        if *scene.state == State::Settled {
+            self.leases.step_up(scene.env.me, scene.rule, now);
         }
         if let Some(stall) = self.stalls.take_ended() {
             self.settle(stall, scene);
@@ -318,10 +316,6 @@ impl Monitor {
         }
     }
 
-    fn has_lease(&self, scene: &Scene<'_>) -> bool {
-        self.leases.expiry(scene.env.me, scene.rule).is_none_or(|expiry| expiry > scene.env.now)
-    }
-
     /// By when this node must have given up quorum after its lease expired at `expiry`; `None` if its ring could not be
     /// quorate anyway.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
@@ -343,7 +337,7 @@ impl Monitor {
             // when it forwards the new ring's token, and a hung one does so when it resumes.
             !member.reinstated
                 && !member.is_hung(terms, now)
-                && Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
+                && self.leases.lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
         };
         let silent: Vec<_> =
             self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.responses.answered()))).collect();
@@ -352,7 +346,7 @@ impl Monitor {
         }
         self.hard_deadline(expiry, terms, scene).filter(|deadline| *deadline <= now)?;
         if scene.rule.quorate_members.is_some() && scene.env.rules.on(Mutation::MinorityRing) {
-            self.suspension.step_down();
+            self.leases.step_down();
             return None;
         }
         Some(Demand::Resign)

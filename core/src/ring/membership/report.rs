@@ -4,7 +4,7 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::state::State;
+use super::totem::state::State;
 use super::Membership;
 use crate::config::Inherited;
 use crate::health::{Disruptions, Fault, Standing};
@@ -21,12 +21,12 @@ impl Membership {
     /// Whether this node must tell its clients that it is not quorate.
     #[inline]
     pub fn suspends_quorum(&self) -> bool {
-        self.monitor.suspension.is_active()
+        self.monitor.leases.suspends_quorum()
     }
 
     /// The promises that the next daemon inherits if this one stops at `now`.
     pub fn to_inherit(&self, now: Instant) -> Inherited {
-        self.monitor.leases.promises.to_inherit(now)
+        self.monitor.leases.to_inherit(now)
     }
 
     /// Whether the ring is leased and has at least two other members, which are a majority without this node.

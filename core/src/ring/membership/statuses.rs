@@ -8,12 +8,12 @@ use bytes::Bytes;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
-use super::candidacy::{INTEREST, PERIOD};
+use super::admission::candidacy::{INTEREST, PERIOD};
 use super::cause::Cause;
-use super::exchange::Receipt;
+use super::contact::exchange::Receipt;
+use super::lease::Member;
 use super::monitor::{Poll, Scene};
-use super::state::{Demand, State, Transition};
-use super::table::Member;
+use super::totem::state::{Demand, State, Transition};
 use super::Membership;
 use crate::config::DataPath;
 use crate::ring::env::{send, Call, Env, ALL};

@@ -11,10 +11,10 @@ use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::ring::env::log;
 use crate::ring::membership::cause::Cause;
-use crate::ring::membership::stall::{Stall, UNCHARGED};
-use crate::ring::membership::state::{Demand, State};
-use crate::ring::membership::table::Member;
-use crate::ring::membership::verdict;
+use crate::ring::membership::contact::stall::{Stall, UNCHARGED};
+use crate::ring::membership::contact::verdict;
+use crate::ring::membership::lease::Member;
+use crate::ring::membership::totem::state::{Demand, State};
 use crate::ring::mutation::Mutation;
 use crate::ring::notices;
 use crate::ring::terms::Terms;
@@ -60,7 +60,7 @@ impl Monitor {
         let can_spare = self.can_spare(&exhausted, scene) && scene.env.rules.on(Mutation::StallBudget);
         for node in exhausted.into_iter().filter(|_| can_spare) {
             let (count, total) = scene.peers[node].budget.charges(stall.end());
-            self.reject(node, Cause::Stalls { count, total }, now, scene.outputs);
+            self.reject(node, Cause::StallBudget { count, total }, now, scene.outputs);
         }
     }
 
@@ -93,7 +93,7 @@ impl Monitor {
         let culprit =
             self.leases.culprits(4, now).first().copied().filter(|it| is_chargeable && is_faulty(it)).or(stuck);
         if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(&[*node], scene)) {
-            self.reject(node, Cause::Stalls { count: 1, total: waited }, now, scene.outputs);
+            self.reject(node, Cause::StallLimit(waited), now, scene.outputs);
             return None;
         }
         let has_token = now.since(self.leases.visit()) < terms.stall_limit;

@@ -3,18 +3,18 @@
 //! Nodes with fast membership append a `Mark` to their joins and merge-detects, and form rings in a *closed* gather
 //! whose members are decided beforehand. They fall back to corosync's *classic* gather only when they meet a daemon
 //! without fast membership, or a member that has met one. The frames of any other foreign node merely start the
-//! exchange of status frames that leads to its admission. The parent module defines the other terms.
+//! exchange of status frames that leads to its admission. `membership` defines the other terms.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
-use super::cause::Cause;
 use super::lists::{Lists, News};
 use super::state::{Demand, State, Transition};
-use super::table::Member;
-use super::Membership;
 use crate::ring::env::{send, Call, Env, ALL};
+use crate::ring::membership::cause::Cause;
+use crate::ring::membership::lease::Member;
+use crate::ring::membership::Membership;
 use crate::ring::mutation::Mutation;
 use crate::ring::number;
 use crate::wire::frame;
@@ -37,7 +37,7 @@ enum Sender {
 
 impl Membership {
     /// The trailer of this node's joins and merge-detects; `None` unless its ring is leased.
-    pub(super) fn mark(&self) -> Option<Mark> {
+    pub(in crate::ring) fn mark(&self) -> Option<Mark> {
         let flags = if self.is_closed() && self.state == State::Gather { flag::CLOSED } else { 0 };
         let mark = Mark { flags, incarnation: self.exchange.incarnation, ring_seq: self.confirmed().seq };
         self.negotiation.is_leased.then_some(mark)
@@ -76,7 +76,7 @@ impl Membership {
     /// Handles a leave message. One from an earlier run of the sender's daemon has a lower ring sequence number, and is
     /// ignored.
     fn on_leave(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Demand> {
-        self.monitor.leases.promises.on_leave(join.from, join.ring_seq);
+        self.monitor.leases.on_leave(join.from, join.ring_seq);
         if join.ring_seq >= self.monitor.leases.ring.seq {
             self.monitor.reject(join.from, Cause::Left, call.env.now, call.outputs);
         }
@@ -215,7 +215,7 @@ impl Membership {
         (self.round.open(&self.members, call.env.me).add(&[node]) || !is_gathering).then(|| self.enter_gather(call))
     }
 
-    pub(super) fn send_merge_detect(&mut self, call: &mut Call<'_>) {
+    pub(in crate::ring) fn send_merge_detect(&mut self, call: &mut Call<'_>) {
         let (mut frame, mark) = (frame::merge_detect(call.env.me, self.ring), self.mark());
         mark.inspect(|mark| mark.encode(&mut frame));
         let frame = Bytes::from(frame);

@@ -1,7 +1,7 @@
 //! The steps from consensus to a working ring: the commit token, the first regular token, installation, and the end of
 //! service synchronization.
 //!
-//! On a leased ring (see the parent module for the terms), these steps also start the leases of the new ring and put
+//! On a leased ring (see `membership` for the terms), these steps also start the leases of the new ring and put
 //! the removed members on probation.
 
 use std::collections::BTreeMap;
@@ -9,18 +9,18 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
-use super::candidacy::INTEREST;
-use super::cause::Cause;
 use super::negotiation::Negotiation;
 use super::origin::Origin;
-use super::promises::Permit;
-use super::stall::{StallClock, UNCHARGED};
 use super::state::{State, Transition};
-use super::table::Member;
-use super::Membership;
 use crate::config::DataPath;
 use crate::output::{LogLevel, Output};
 use crate::ring::env::{log, Call, Env, Outputs};
+use crate::ring::membership::admission::candidacy::INTEREST;
+use crate::ring::membership::cause::Cause;
+use crate::ring::membership::contact::stall::{StallClock, UNCHARGED};
+use crate::ring::membership::lease::Member;
+use crate::ring::membership::lease::Permit;
+use crate::ring::membership::Membership;
 use crate::ring::mutation::Mutation;
 use crate::ring::terms::Terms;
 use crate::ring::{notices, number};
@@ -42,15 +42,14 @@ fn singleton_time(env: &Env) -> Span {
 }
 
 impl Membership {
-    pub(super) fn next_ring(&self, me: NodeId) -> RingId {
+    pub(in crate::ring) fn next_ring(&self, me: NodeId) -> RingId {
         RingId { rep: me, seq: self.ring_seq_max + number::STEP }
     }
 
     /// Adopts a ring id. Its sequence number is stored before it is sent, so that no two rings share an id.
     fn adopt(&mut self, ring: RingId, members: &[NodeId], permit: Permit, call: &mut Call<'_>) {
         assert_eq!(members, permit.members(), "the permit must be for this ring");
-        self.monitor.leases.promises.adopt(&permit);
-        self.negotiation.owed = permit.owed();
+        self.monitor.leases.adopt(permit);
         (self.ring, self.ring_seq_max) = (ring, self.ring_seq_max.max(ring.seq));
         self.round.stop();
         self.counters.consecutive_gathers = 0;
@@ -102,7 +101,7 @@ impl Membership {
         }
     }
 
-    pub(super) fn shift_to_commit(
+    pub(in crate::ring) fn shift_to_commit(
         &mut self,
         mut token: CommitToken,
         permit: Permit,
@@ -110,8 +109,8 @@ impl Membership {
     ) -> Option<Transition> {
         token.addrs.get(token.memb_index as usize).filter(|node| **node == call.env.me && !call.installing)?;
         self.adopt(token.ring, &token.addrs, permit, call);
-        let extends_quorum = self.rule.extends_quorum(&token.addrs);
-        self.negotiation.sign(&mut token, call.env.own_terms(), self.exchange.incarnation, extends_quorum);
+        let owed = (!self.rule.extends_quorum(&token.addrs)).then(|| self.monitor.leases.owed());
+        self.negotiation.sign(&mut token, call.env.own_terms(), self.exchange.incarnation, owed);
         self.origin(call).sign(&mut token);
         self.monitor.leases.reinstate(&token.addrs, call.env.now);
         self.counters.committed += 1;
@@ -127,6 +126,9 @@ impl Membership {
         let (transitional, entries) = self.origin(call).transitional(&token);
         self.counters.recovered += 1;
         self.negotiation.conclude(&token);
+        self.monitor
+            .leases
+            .agree(token.lease.as_ref(), self.negotiation.terms.map_or(Span::ZERO, Terms::longest_promise));
         // The other members make promises to this node before it gets the first regular token. So from now on, its
         // sentinel must be able to report an exit of the daemon to them.
         let orders =
@@ -139,7 +141,7 @@ impl Membership {
 
     /// Starts the leases of a new ring, when its first regular token arrives.
     #[cold]
-    pub(super) fn watch(&mut self, env: &Env) {
+    pub(in crate::ring) fn watch(&mut self, env: &Env) {
         let Some(agreement) = self.negotiation.agreement.take() else { return };
         if self.monitor.leases.terms.is_none() {
             self.monitor.stalls = StallClock::new(env.now);
@@ -149,7 +151,7 @@ impl Membership {
         self.monitor.leases.watch(agreement, env.me, env.now);
     }
 
-    pub(super) fn install_singleton(&mut self, permit: Permit, call: &mut Call<'_>) -> Transition {
+    pub(in crate::ring) fn install_singleton(&mut self, permit: Permit, call: &mut Call<'_>) -> Transition {
         let me = call.env.me;
         self.adopt(self.next_ring(me), &[me], permit, call);
         let transitional = self.members.iter().copied().filter(|node| *node == me).collect();
@@ -205,12 +207,10 @@ impl Membership {
     /// Suspends quorum for as long as the installed ring would break a promise (`owed`). Ends the leases if the ring is
     /// classic or has only this node.
     fn install_leases(&mut self, env: &Env, outputs: &mut Outputs) {
-        let (owed, is_alone) = (self.negotiation.owed, self.members.len() == 1);
-        self.monitor.suspension.on_install(owed, env.now);
+        let (owed, is_alone) = (self.monitor.leases.owed(), self.members.len() == 1);
+        self.monitor.leases.on_install(is_alone, env.now);
         if owed > Span::ZERO && self.rule.quorate_members.is_some() && self.rule.could_be_quorate(&self.members) {
             log(outputs, LogLevel::Notice, notices::owed(owed));
-        } else if owed == Span::ZERO && !is_alone {
-            self.monitor.leases.promises.settle();
         }
         match is_alone {
             true => self.negotiation = Negotiation::alone(env.own_terms()),
@@ -230,7 +230,6 @@ impl Membership {
             return;
         }
         self.state = State::Settled;
-        self.monitor.suspension.on_synchronized();
         let former = self.monitor.leases.on_synchronized();
         if let Some(terms) = self.monitor.leases.terms {
             self.dismiss(former, terms, env);

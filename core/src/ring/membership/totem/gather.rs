@@ -2,18 +2,18 @@
 //!
 //! A *classic* gather finds the members from the joins, as corosync does. In a *closed* gather, this node proposes the
 //! members that it has not rejected, plus the guests of a merge. In both kinds of gather, the proposed ring needs a
-//! `Permit`, which states that the ring breaks none of this node's promises. The parent module defines these terms.
+//! `Permit`, which states that the ring breaks none of this node's promises. `membership` defines these terms.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
-use super::cause::Cause;
 use super::lists::Lists;
-use super::promises::Permit;
 use super::state::{State, Transition};
-use super::Membership;
 use crate::ring::env::{send, successor, Call, Env, Outputs, ALL};
+use crate::ring::membership::cause::Cause;
+use crate::ring::membership::lease::Permit;
+use crate::ring::membership::Membership;
 use crate::ring::mutation::Mutation;
 use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
@@ -27,13 +27,13 @@ const BACKOFF: Span = Span::from_millis(8000);
 
 impl Membership {
     /// Enters gather, a closed one if possible, and sends the first join if it is due.
-    pub(super) fn enter_gather(&mut self, call: &mut Call<'_>) -> Transition {
+    pub(in crate::ring) fn enter_gather(&mut self, call: &mut Call<'_>) -> Transition {
         self.shift_to_gather(call);
         self.announce(call)
     }
 
     /// After entering gather, sends this node's join if it is due, and checks for consensus.
-    pub(super) fn announce(&mut self, call: &mut Call<'_>) -> Transition {
+    pub(in crate::ring) fn announce(&mut self, call: &mut Call<'_>) -> Transition {
         if (self.propose(call) || !self.round.is_closed()) && self.round.is_change_due(call.env) {
             self.send_join(call);
         }
@@ -41,7 +41,7 @@ impl Membership {
     }
 
     /// Ends the ring, or the attempt to form one, and enters gather. A classic gather that is running starts again.
-    pub(super) fn shift_to_gather(&mut self, call: &Call<'_>) {
+    pub(in crate::ring) fn shift_to_gather(&mut self, call: &Call<'_>) {
         let env @ &Env { me, now, .. } = call.env;
         self.counters.gathered += 1;
         self.counters.consecutive_gathers += 1;
@@ -64,19 +64,19 @@ impl Membership {
         if before.committed().is_some() || !self.is_closed() {
             self.abort_merge(env);
         }
-        self.monitor.leases.promises.abandon();
+        self.monitor.leases.abandon();
         self.negotiation.agreement = None;
         self.round.begin(env);
         self.merge_detect.stop();
     }
 
     /// Whether the membership change has lasted a token timeout, plus the time that a large ring needs for its joins.
-    pub(super) fn is_slow(&self, env: &Env) -> bool {
+    pub(in crate::ring) fn is_slow(&self, env: &Env) -> bool {
         !self.is_operational() && env.now.since(self.ended) >= env.gather_timeout()
     }
 
     /// Rejects all members, and forms a ring of one.
-    pub(super) fn resign(&mut self, call: &mut Call<'_>) -> Transition {
+    pub(in crate::ring) fn resign(&mut self, call: &mut Call<'_>) -> Transition {
         let me = call.env.me;
         self.reject_members(|_| true, Cause::Resigned, call);
         // A merge must not delay the ring of one, because installing that ring may be the only way to tell clients that
@@ -91,20 +91,20 @@ impl Membership {
     }
 
     /// Sends a join that lists this node as failed. If the node `leaves`, it also omits itself from the `proc` list.
-    pub(super) fn send_withdrawal(&self, leaves: bool, me: NodeId, outputs: &mut Outputs) {
+    pub(in crate::ring) fn send_withdrawal(&self, leaves: bool, me: NodeId, outputs: &mut Outputs) {
         let proc = self.members.iter().copied().filter(|node| !leaves || *node != me).collect();
         send(outputs, ALL, encode(&Join { from: me, leaves, proc, failed: vec![me], ring_seq: self.ring.seq }, None));
     }
 
     /// This node and the members that it has not rejected, sorted.
-    pub(super) fn remaining(&self, me: NodeId) -> Vec<NodeId> {
+    pub(in crate::ring) fn remaining(&self, me: NodeId) -> Vec<NodeId> {
         let mut members = self.monitor.leases.nodes(|member| member.rejected.is_none());
         members.insert(members.partition_point(|node| *node < me), me);
         members
     }
 
     /// Recomputes the proposal of a closed gather. Returns whether this call has obtained a permit for it.
-    pub(super) fn propose(&mut self, call: &mut Call<'_>) -> bool {
+    pub(in crate::ring) fn propose(&mut self, call: &mut Call<'_>) -> bool {
         let merged = self.admission.merge.as_ref().map(|merge| merge.members.clone());
         let members = merged.unwrap_or_else(|| self.remaining(call.env.me));
         let is_new = self.round.propose(&members) && self.permit(&members, call).is_some();
@@ -115,7 +115,7 @@ impl Membership {
     }
 
     /// Recomputes the proposal, announces a change, and checks for consensus.
-    pub(super) fn review(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+    pub(in crate::ring) fn review(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         if self.propose(call) && self.round.is_change_due(call.env) {
             self.send_join(call);
         }
@@ -127,7 +127,7 @@ impl Membership {
     /// guests. Every other node sends its join to the representative. It also sends it to its own successor, in case
     /// the successor has received neither broadcast. In a classic gather, and in a closed one that has lasted
     /// `Env::gather_timeout`, every join is broadcast.
-    pub(super) fn send_join(&mut self, call: &mut Call<'_>) {
+    pub(in crate::ring) fn send_join(&mut self, call: &mut Call<'_>) {
         let env @ &Env { me, .. } = call.env;
         let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers).map(Lists::into_parts) else {
             return;
@@ -141,7 +141,7 @@ impl Membership {
     }
 
     /// On consensus, the representative creates the commit token. A ring of one is installed at once instead.
-    pub(super) fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+    pub(in crate::ring) fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         let me = call.env.me;
         if self.round.awaited(me).next().is_some() && call.env.rules.on(Mutation::Consensus) {
             return None;
@@ -160,16 +160,15 @@ impl Membership {
 
     /// Returns the permit for a ring of these sorted members, or the time from which there will be one. Unlike
     /// `permit`, this changes nothing.
-    pub(super) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
+    pub(in crate::ring) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
         let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
         let has_guests = members.iter().any(|node| self.members.binary_search(node).is_err());
-        let (leases, is_merge) = (&self.monitor.leases, self.is_closed() && has_guests);
-        leases.promises.permit(members, &leases.rivals(env.me), is_merge, &self.rule, now)
+        self.monitor.leases.permit(members, self.is_closed() && has_guests, env.me, &self.rule, now)
     }
 
     /// Requests the permit for a ring of these sorted members. If promises to other nodes forbid the ring, this node
     /// rejects those of its current members that are not in `members`, and tries again when the promises have expired.
-    pub(super) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
+    pub(in crate::ring) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
         let permit = self.ask_permit(members, call.env);
         if let Err(from) = permit {
             self.permit.set(from);

@@ -44,8 +44,6 @@ pub struct Negotiation {
     reloaded: Option<Terms>,
     /// The terms of the last ring that reached recovery; `None` if that ring is classic, and on a ring of one.
     pub terms: Option<Terms>,
-    /// How long that ring must withhold quorum, because its members have made promises to nodes outside it.
-    pub owed: Span,
     /// The agreement for that ring, kept until its first regular token arrives.
     pub agreement: Option<Agreement>,
     /// Whether leases may replace corosync's timeouts. That requires every node that may be quorate with this one to
@@ -58,10 +56,10 @@ pub struct Negotiation {
 
 impl Negotiation {
     /// During the commit token's first rotation, adds this node's timeouts (`own`) and incarnation (`run`) to the
-    /// offer. A node without fast membership passes `None`, which removes the offer. `extends_quorum` is true if the
-    /// new ring includes all members of a ring in which this node is already quorate; the new ring then need not
-    /// withhold quorum.
-    pub fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, extends_quorum: bool) {
+    /// offer. A node without fast membership passes `None`, which removes the offer. `owed` is how long this node
+    /// needs the ring to withhold quorum. It is `None` if the new ring includes all members of a ring in which this
+    /// node is already quorate, so that no member's promises to other nodes matter.
+    pub fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, owed: Option<Span>) {
         (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
         if token.memb_index == 0 {
             let incarnations = vec![Incarnation::default(); token.addrs.len()];
@@ -71,8 +69,8 @@ impl Negotiation {
         token.lease = token.lease.take().zip(own).map(|(mut offer, own)| {
             offer.timeout_ms = offer.timeout_ms.max(ms(own.timeout));
             offer.stall_limit_ms = offer.stall_limit_ms.max(ms(own.stall_limit));
-            offer.owed_ms = offer.owed_ms.max(ms(self.owed));
-            offer.extends_quorum |= extends_quorum;
+            offer.owed_ms = offer.owed_ms.max(owed.map_or(0, ms));
+            offer.extends_quorum |= owed.is_none();
             offer.incarnations[token.memb_index as usize] = run;
             offer
         });
@@ -87,9 +85,6 @@ impl Negotiation {
             members: token.addrs.iter().copied().zip(offer.incarnations.iter().copied()).collect(),
         });
         self.terms = self.agreement.as_ref().map(|agreement| agreement.terms);
-        let owing = token.lease.as_ref().filter(|offer| !offer.extends_quorum);
-        // A corrupt value must not suspend quorum for days.
-        self.owed = owing.zip(self.terms).map_or(Span::ZERO, |(it, terms)| ms(it.owed_ms).min(terms.longest_promise()));
         self.is_leased &= self.terms.is_some();
         // If this node reloaded after it had made its offer, but another member has offered the new terms already, no
         // further ring is needed.

@@ -32,6 +32,8 @@ use crate::wire::status::Incarnation;
 pub struct Permit {
     members: Vec<NodeId>,
     could_be_quorate: bool,
+    /// The former members that have rejected this node.
+    rivals: Vec<NodeId>,
     owed: Span,
 }
 
@@ -70,9 +72,9 @@ pub struct Promises {
     as_candidate: BTreeMap<NodeId, Instant>,
     /// The expiry of the promises of the previous daemon on this machine, and their holders if those are known.
     inherited: (Instant, Option<Vec<NodeId>>),
-    /// The members of the last adopted ring, if it could be quorate. No promise is made to a node outside that ring,
+    /// The permit of the last adopted ring, if it could be quorate. No promise is made to a node outside that ring,
     /// because the ring would break it.
-    adopted: Option<Vec<NodeId>>,
+    adopted: Option<Permit>,
 }
 
 impl Promises {
@@ -85,7 +87,7 @@ impl Promises {
     /// that ring could be quorate, then no node outside it is quorate. The promises to the outside nodes then protect
     /// nothing, and are dropped.
     pub fn settle(&mut self) {
-        if let Some(members) = &self.adopted {
+        if let Some(Permit { members, .. }) = &self.adopted {
             self.inherited = Default::default();
             self.made.retain(|node, _| members.binary_search(node).is_ok());
         }
@@ -155,7 +157,17 @@ impl Promises {
     }
 
     fn may_promise(&self, node: NodeId) -> bool {
-        self.adopted.as_ref().is_none_or(|members| members.binary_search(&node).is_ok())
+        self.adopted.as_ref().is_none_or(|ring| ring.members.binary_search(&node).is_ok())
+    }
+
+    /// Whether quorum on the adopted ring would break a promise to a former member that relies on it.
+    pub fn is_broken_by_quorum(&self, now: Instant) -> bool {
+        let is_rival = |node: &NodeId| self.adopted.as_ref().is_some_and(|ring| ring.rivals.contains(node));
+        self.made.iter().any(|(node, it)| !self.may_promise(*node) && !is_rival(node) && self.end_of(it) > now)
+    }
+
+    pub fn follows_token(&self, node: NodeId) -> bool {
+        self.made.get(&node).is_some_and(|promise| promise.follows_token)
     }
 
     /// Lets the promise to a node run out.
@@ -244,12 +256,12 @@ impl Promises {
             return Err(from);
         }
         let owed = made.max(candidate).max(self.inherited_until(members, rule)).since(now);
-        Ok(Permit { members: members.to_vec(), could_be_quorate, owed })
+        Ok(Permit { members: members.to_vec(), could_be_quorate, rivals: rivals.to_vec(), owed })
     }
 
     /// Records the ring that this node adopts. If it could be quorate, promises to nodes outside it are not renewed.
-    pub fn adopt(&mut self, permit: &Permit) {
-        self.adopted = permit.could_be_quorate.then(|| permit.members.clone());
+    pub fn adopt(&mut self, permit: Permit) {
+        self.adopted = permit.could_be_quorate.then_some(permit);
         let outside = Vec::from_iter(self.made.keys().copied().filter(|node| !self.may_promise(*node)));
         outside.into_iter().for_each(|node| self.stop_renewing(node));
     }
@@ -324,7 +336,7 @@ mod tests {
     fn no_promise_is_made_that_the_adopted_ring_breaks() {
         let mut promises = after_visit();
         let permit = promises.permit(&ids(&[1, 2]), &[], false, &three(), at(9)).expect("the permit was refused");
-        promises.adopt(&permit);
+        promises.adopt(permit);
         promises.make(NodeId(3), RUN, 8, at(20));
         promises.promise_as_candidate(NodeId(3), at(20), at(9));
         promises.on_token(at(20));

@@ -3,21 +3,21 @@
 //! `admission` explains the connectivity check that comes first. The host ring's representative then becomes the
 //! *proposer*: its join lists the merged ring and so invites the candidates, which are *guests* until that ring is
 //! installed. A *rescue* is a merge by which a ring that is losing its majority replaces the lost votes at once. In
-//! identifiers, `host` means a member of the host ring. The parent module defines promises and leases.
+//! identifiers, `host` means a member of the host ring. `membership` defines promises and leases.
 
 use std::cmp::Reverse;
 
 use evensong_proto::ids::NodeId;
 
 use super::candidacy::{Rank, GAP, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
-use super::cause::Cause;
-use super::state::{Demand, State};
-use super::Membership;
+use super::Merge;
 use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
+use crate::ring::membership::cause::Cause;
+use crate::ring::membership::totem::state::{Demand, State};
+use crate::ring::membership::Membership;
 use crate::ring::notices;
-use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Incarnation, Mark, Status};
@@ -29,69 +29,20 @@ const MERGE_TIMEOUT: Span = Span::from_millis(1200);
 /// before that merge times out.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 
-/// A merged ring that is being formed.
-#[derive(Debug)]
-pub struct Merge {
-    /// Sorted.
-    pub members: Vec<NodeId>,
-    began: Instant,
-    /// The member of the host ring with the lowest id.
-    proposer: NodeId,
-    /// When all nodes must have agreed. Only the proposer has this deadline; the other nodes wait longer.
-    deadline: Option<Instant>,
-}
-
-/// This node's admission state, both as a member of a host ring and as a candidate.
-#[derive(Debug, Default)]
-pub struct Admission {
-    pub merge: Option<Merge>,
-    /// Expires when the next status requests to foreign nodes are due.
-    pub timer: Timer,
-    /// Whether this node's ring is leased, has several members and holds a majority of the votes.
-    pub is_protected: bool,
-    /// Whether this node was a guest of the last merge that began since its ring was installed.
-    pub is_guest: bool,
-    /// Whether this daemon has been on a ring with other nodes.
-    has_merged: bool,
-    /// The `config_version` that a foreign ring with a majority has reported, if it is higher than this daemon's own.
-    /// It is recorded only while `has_merged` is false.
-    pub newer_config: Option<u64>,
-}
-
-impl Admission {
-    /// Whether a merged ring that includes `node` is being formed.
-    pub fn is_merging(&self, node: NodeId) -> bool {
-        self.merge.as_ref().is_some_and(|merge| merge.members.contains(&node))
-    }
-
-    pub fn is_proposer(&self, node: NodeId) -> bool {
-        self.merge.as_ref().is_some_and(|merge| merge.proposer == node)
-    }
-
-    /// All proposed members have agreed. The deadline is cancelled, because the commit token may take long to arrive.
-    pub fn on_consensus(&mut self) {
-        self.merge.iter_mut().for_each(|merge| merge.deadline = None);
-    }
-
-    pub fn on_install(&mut self, members: &[NodeId]) {
-        (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
-    }
-}
-
 impl Membership {
     /// The status flags that determine the rank of this node's ring.
-    pub(super) fn rank_flags(&self) -> u16 {
+    pub(in crate::ring) fn rank_flags(&self) -> u16 {
         let is_quorate = self.rule.quorate_members.as_ref().is_some_and(|ring| !ring.is_empty());
         (flag::PROTECTED * u16::from(self.admission.is_protected)) | (flag::QUORATE * u16::from(is_quorate))
     }
 
-    pub(super) fn rank(&self) -> Rank {
+    pub(in crate::ring) fn rank(&self) -> Rank {
         Rank::of(self.rank_flags(), &self.members)
     }
 
     /// Handles a fresh status of a node outside the ring. `sent` is when this node sent the timestamp that the status
     /// echoes, and `answers` is true if that echo is new and came back fast enough.
-    pub(super) fn on_foreign_status(
+    pub(in crate::ring) fn on_foreign_status(
         &mut self,
         from: NodeId,
         run: Incarnation,
@@ -156,7 +107,7 @@ impl Membership {
     }
 
     /// Polls a foreign node for its status during the next `time`.
-    pub(super) fn poll(&mut self, node: NodeId, time: Span, now: Instant) {
+    pub(in crate::ring) fn poll(&mut self, node: NodeId, time: Span, now: Instant) {
         self.peers.entry(node).candidacy.poll_until(now + time);
         if !self.admission.timer.is_running() {
             self.admission.timer.set(now + PERIOD);
@@ -164,7 +115,7 @@ impl Membership {
     }
 
     /// Starts to poll foreign nodes that another node reports as running.
-    pub(super) fn on_hearsay(&mut self, nodes: impl IntoIterator<Item = NodeId>, now: Instant) {
+    pub(in crate::ring) fn on_hearsay(&mut self, nodes: impl IntoIterator<Item = NodeId>, now: Instant) {
         for node in nodes {
             self.poll(node, INTEREST, now);
             self.peers.entry(node).candidacy.on_sign(now);
@@ -179,18 +130,18 @@ impl Membership {
     fn promise_to_host(&mut self, host: NodeId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
-            self.monitor.leases.promises.promise_as_candidate(host, now + CANDIDATE_PROMISE, now);
+            self.monitor.leases.promise_as_candidate(host, now + CANDIDATE_PROMISE, now);
         }
     }
 
     /// Whether this node and its ring can join another one.
-    pub(super) fn is_available(&self) -> bool {
+    pub(in crate::ring) fn is_available(&self) -> bool {
         self.is_operational() && self.admission.newer_config.is_none() && !self.monitor.leases.has_rejected()
     }
 
     /// Whether this node may report `flag::ACCEPTED` to `host`, the representative of its host ring: all members of
     /// that ring are ready for it, and its own state and promises allow the merge.
-    pub(super) fn is_accepted_by(&self, host: NodeId, env: &Env) -> bool {
+    pub(in crate::ring) fn is_accepted_by(&self, host: NodeId, env: &Env) -> bool {
         let hosts = &self.peers[host].candidacy.members;
         let are_ready = hosts.iter().all(|node| self.peers[*node].candidacy.says(flag::READY, env.now));
         are_ready && self.is_available() && self.ask_permit(&union(hosts, &self.members), env).is_ok()
@@ -233,7 +184,7 @@ impl Membership {
 
     /// Accepts a foreign node's closed join if it invites this node into a higher-ranking ring, and returns whether it
     /// did. This node then rejects the members of its own ring that are not invited.
-    pub(super) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
+    pub(in crate::ring) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
         let Env { me, now, .. } = *call.env;
         let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
         let accepts =
@@ -246,7 +197,7 @@ impl Membership {
     }
 
     /// Handles the closed join of a member or guest, which may start or abort a merge on this node.
-    pub(super) fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
+    pub(in crate::ring) fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
         let (env, members) = (call.env, self.members.clone());
         let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
         let is_guest = |node: &&NodeId| !remaining.contains(node);
@@ -278,13 +229,13 @@ impl Membership {
 
     /// Returns true if this node's ring had quorum or a majority, the next ring is formed in a closed gather, and the
     /// members that this node has not rejected are not a majority.
-    pub(super) fn is_losing_majority(&self, me: NodeId) -> bool {
+    pub(in crate::ring) fn is_losing_majority(&self, me: NodeId) -> bool {
         self.rank_flags() != 0 && self.is_closed() && !self.rule.is_majority(self.remaining(me))
     }
 
     /// At the lowest remaining member, replaces the lost votes with candidates in the same membership change, so that
     /// no ring without quorum is installed in between.
-    pub(super) fn rescue(&mut self, env: &Env) {
+    pub(in crate::ring) fn rescue(&mut self, env: &Env) {
         let hosts = self.remaining(env.me);
         let guests = self.peers.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
         let members = union(&Vec::from_iter(guests), &hosts);
@@ -297,7 +248,7 @@ impl Membership {
 
     /// Abandons a merge. The host ring charges the lost time to the guests' stall budgets, unless a member has been
     /// rejected or a classic daemon has turned the gather into a classic one.
-    pub(super) fn abort_merge(&mut self, env: &Env) {
+    pub(in crate::ring) fn abort_merge(&mut self, env: &Env) {
         let Some(Merge { members, began, .. }) = self.admission.merge.take() else { return };
         let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
         for node in members.into_iter().filter(|node| !self.members.contains(node)) {
@@ -311,7 +262,7 @@ impl Membership {
     }
 
     /// Runs periodically: polls the foreign nodes, aborts a merge that has failed, and admits accepted candidates.
-    pub(super) fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
+    pub(in crate::ring) fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (env, now, rank) = (call.env, call.env.now, self.rank());
         if self.admission.merge.is_some() || self.peers.iter().any(|(_, peer)| peer.candidacy.is_polled(now)) {
             self.admission.timer.set(now + PERIOD);

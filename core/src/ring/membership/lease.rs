@@ -8,18 +8,25 @@
 //! The *watched ring* is the latest leased ring whose regular token has reached this node. The parent module defines
 //! the other terms. `Terms::ticks` defines the tick, and `Terms::promise` the full length of a promise.
 
+mod promises;
+mod quorum;
+mod suspension;
+mod visits;
+
 use std::collections::BTreeMap;
 
 use evensong_proto::ids::{NodeId, RingId};
 
+pub use self::promises::Permit;
+use self::promises::Promises;
+use self::suspension::Suspension;
+use self::visits::Visits;
 use super::cause::Cause;
-use super::exchange::Echo;
-use super::negotiation::Agreement;
-use super::promises::Promises;
-use super::responses::Responses;
-use super::stall::STALL;
-use super::verdict::{self, Answer, Trust};
-use super::visits::Visits;
+use super::contact::exchange::Echo;
+use super::contact::responses::Responses;
+use super::contact::stall::STALL;
+use super::contact::verdict::{self, Answer, Trust};
+use super::totem::negotiation::Agreement;
 use crate::ring::env::Env;
 use crate::ring::ordering::Reach;
 use crate::ring::terms::Terms;
@@ -72,7 +79,7 @@ impl Member {
     }
 }
 
-/// The leases of one node.
+/// Both halves of the lease: the promises that this node holds, and those that it has made.
 #[derive(Debug, Default)]
 pub struct Leases {
     /// The last leased ring whose regular token has arrived.
@@ -81,7 +88,10 @@ pub struct Leases {
     pub since: Instant,
     pub terms: Option<Terms>,
     members: BTreeMap<NodeId, Member>,
-    pub promises: Promises,
+    promises: Promises,
+    /// For how long the adopted ring must withhold quorum.
+    owed: Span,
+    suspension: Suspension,
     /// Until when this node relies on the promises of candidates: foreign nodes that want to join its ring.
     from_candidates: BTreeMap<NodeId, Instant>,
     /// The token's visits. [`Leases::update`] applies them to the members lazily, so that a visit takes constant time.
@@ -112,6 +122,7 @@ impl Leases {
         }
         (self.ring, self.since, self.terms) = (agreement.ring, now, Some(agreement.terms));
         self.visits = Visits::new(now);
+        self.check();
     }
 
     /// Stops watching the ring, and returns its members. This node's promises stay in force.
@@ -124,6 +135,7 @@ impl Leases {
 
     /// A new ring has synchronized and computed its quorum. Removes and returns the rejected members.
     pub fn on_synchronized(&mut self) -> BTreeMap<NodeId, Member> {
+        self.suspension.on_synchronized();
         // A candidate that has been a member meanwhile no longer keeps the promise that it made as a candidate.
         self.from_candidates.clear();
         let (taken, kept) =
@@ -143,6 +155,7 @@ impl Leases {
                 self.promise(*node, now);
             }
         }
+        self.check();
     }
 
     /// See [`Visits::record`].
@@ -172,7 +185,7 @@ impl Leases {
         self.visits.renewed().unwrap_or(self.since)
     }
 
-    /// Applies the token's latest visits to each member. It must be called before any of the members' times is read.
+    /// Applies the token's latest visits to each member. Their `responses` are current only afterwards.
     pub fn update(&mut self) {
         let (true, Some(terms)) = (std::mem::take(&mut self.outdated), self.terms) else { return };
         let (promised, renewed) = (self.visits.promised(), self.visits.renewed());
@@ -362,6 +375,7 @@ impl Leases {
         if was_active || matches!(cause, Cause::Ended | Cause::Left) {
             member.rejected = Some(cause);
         }
+        self.check_member(node);
         was_active
     }
 
@@ -408,8 +422,8 @@ impl Leases {
 
     /// When the member's promise to this node lapses. For a new member that has made no promise yet, that is one lease
     /// length after this node began to watch it.
-    pub fn lapses_at(member: &Member, terms: Terms) -> Instant {
-        match member.lease_until {
+    pub fn lapses_at(&self, member: &Member, terms: Terms) -> Instant {
+        match self.held_until(member, terms) {
             Instant(0) => member.since.after(terms.lease()),
             until => until,
         }
@@ -420,11 +434,12 @@ impl Leases {
     /// side could not be quorate, but all other nodes together could.
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
-        let first_lapse = self.members.values().map(|member| Leases::lapses_at(member, terms)).min()?;
+        let first_lapse = self.members.values().map(|member| self.lapses_at(member, terms)).min()?;
         // The promises of candidates do not count once the quorum threshold has been lowered.
         let mut held = if rule.counts_absent_nodes() { self.from_candidates.clone() } else { BTreeMap::new() };
         for (node, member) in self.all() {
-            held.entry(node).and_modify(|until| *until = member.lease_until.max(*until)).or_insert(member.lease_until);
+            let until = held.entry(node).or_default();
+            *until = self.held_until(member, terms).max(*until);
         }
         let mut lapses = Vec::from_iter(held.iter().map(|(node, until)| (*until, *node)));
         // This entry removes no votes. It covers the case that this node is outvoted even before any promise lapses.
@@ -438,8 +453,31 @@ impl Leases {
         Some(outvoted.max(first_lapse))
     }
 
-    /// The members that have rejected this node, sorted.
-    pub fn rivals(&self, me: NodeId) -> Vec<NodeId> {
-        self.nodes(|member| member.rejects.binary_search(&me).is_ok())
+    /// Until when this node relies on a member's promises, including those of the token's latest visit.
+    fn held_until(&self, member: &Member, terms: Terms) -> Instant {
+        let renewed = self.visits.renewed().filter(|_| self.outdated && member.rejected.is_none());
+        member.lease_until.max(renewed.map_or(Instant(0), |at| at + terms.lease()))
+    }
+
+    /// Makes a promise to `host`, a member of a ring that this node wants to join.
+    pub fn promise_as_candidate(&mut self, host: NodeId, until: Instant, now: Instant) {
+        self.promises.promise_as_candidate(host, until, now);
+    }
+
+    /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`.
+    pub fn on_leave(&mut self, node: NodeId, ring_seq: u64) {
+        self.promises.on_leave(node, ring_seq);
+    }
+
+    /// Asserts the invariants of the table.
+    fn check(&self) {
+        assert!(self.terms.is_some() || self.members.is_empty(), "only a leased ring has members");
+        self.members.keys().for_each(|node| self.check_member(*node));
+    }
+
+    fn check_member(&self, node: NodeId) {
+        let member = &self.members[&node];
+        assert!(member.rejected.is_some() || !member.released, "an active member relies on its promise");
+        assert!(member.rejected.is_none() || !self.promises.follows_token(node), "a rejected member gets no promise");
     }
 }

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 
 use evensong_proto::ids::NodeId;
 
-use super::budget::SHORT_WAIT;
+use crate::ring::membership::contact::budget::SHORT_WAIT;
 use crate::time::{Instant, Span};
 use crate::wire::status::{flag, Status};
 

@@ -7,8 +7,8 @@ use std::ops::Index;
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::budget::Budget;
-use super::candidacy::Candidacy;
 use super::exchange::Contact;
+use crate::ring::membership::admission::candidacy::Candidacy;
 use crate::time::Instant;
 use crate::wire::status::{Incarnation, Mark};
 

@@ -25,6 +25,10 @@ impl Suspension {
         self.stepped_down || self.owed_until.is_some()
     }
 
+    pub fn is_owing(&self) -> bool {
+        self.owed_until.is_some()
+    }
+
     pub fn step_down(&mut self) {
         self.stepped_down = true;
     }

@@ -1,0 +1,11 @@
+//! The evidence about other nodes: their answers, round trips and stalls, and what follows from them.
+//!
+//! Nothing here can reject a member or change the quorum. `monitor` and `admission` read the evidence and act.
+
+pub mod budget;
+pub mod exchange;
+pub mod pacer;
+pub mod peers;
+pub mod responses;
+pub mod stall;
+pub mod verdict;

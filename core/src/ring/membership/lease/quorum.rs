@@ -1,0 +1,101 @@
+//! The decisions of [`Leases`] about rings and quorum. They keep the safety rule, whatever the rest of the membership
+//! code decides: a node reports quorum only if that breaks none of its promises, and only while its own lease lasts.
+
+use evensong_proto::ids::NodeId;
+
+use super::{Leases, Permit};
+use crate::config::Inherited;
+use crate::ring::timer::Timer;
+use crate::time::{Instant, Span};
+use crate::votes::QuorumRule;
+use crate::wire::commit::LeaseOffer;
+
+impl Leases {
+    /// Takes over the promises of the daemon that ran here before.
+    pub fn inherit(&mut self, inherited: Inherited, now: Instant) {
+        self.promises.inherit(inherited, now);
+    }
+
+    /// The promises that the next daemon inherits if this one stops at `now`.
+    pub fn to_inherit(&self, now: Instant) -> Inherited {
+        self.promises.to_inherit(now)
+    }
+
+    /// Permits a ring of these sorted `members`, or returns the time from which it will be permitted.
+    pub fn permit(
+        &self,
+        members: &[NodeId],
+        is_merge: bool,
+        me: NodeId,
+        rule: &QuorumRule,
+        now: Instant,
+    ) -> Result<Permit, Instant> {
+        let rivals = self.nodes(|member| member.rejects.binary_search(&me).is_ok());
+        self.promises.permit(members, &rivals, is_merge, rule, now)
+    }
+
+    /// Records the ring that this node commits to.
+    pub fn adopt(&mut self, permit: Permit) {
+        self.owed = permit.owed();
+        self.promises.adopt(permit);
+    }
+
+    /// The adopted ring has ended, or was never installed.
+    pub fn abandon(&mut self) {
+        self.promises.abandon();
+    }
+
+    /// For how long the adopted ring must withhold quorum.
+    pub fn owed(&self) -> Span {
+        self.owed
+    }
+
+    /// Takes the time that all members together owe from the commit token's second rotation. A ring that extends a
+    /// quorate one owes nothing, and a classic ring, which has no `offer`, cannot withhold quorum. The `limit` keeps a
+    /// corrupt value from suspending quorum for days.
+    pub fn agree(&mut self, offer: Option<&LeaseOffer>, limit: Span) {
+        let owing = offer.filter(|offer| !offer.extends_quorum);
+        self.owed = owing.map_or(Span::ZERO, |offer| Span::from_millis(offer.owed_ms.into()).min(limit));
+    }
+
+    /// The adopted ring is installed. It withholds quorum for the time that it owes.
+    pub fn on_install(&mut self, is_alone: bool, now: Instant) {
+        self.suspension.on_install(self.owed, now);
+        if self.owed == Span::ZERO && !is_alone {
+            self.promises.settle();
+        }
+    }
+
+    /// Whether this node must tell its clients that it is not quorate.
+    #[inline]
+    pub fn suspends_quorum(&self) -> bool {
+        self.suspension.is_active()
+    }
+
+    /// Suspends quorum, because the lease has expired.
+    pub fn step_down(&mut self) {
+        self.suspension.step_down();
+    }
+
+    /// Ends that suspension if the members have renewed the lease.
+    pub fn step_up(&mut self, me: NodeId, rule: &QuorumRule, now: Instant) {
+        if self.suspension.is_active() && self.expiry(me, rule).is_none_or(|expiry| expiry > now) {
+            self.suspension.on_renewal();
+        }
+    }
+
+    pub fn next_timer(&self) -> Timer {
+        self.suspension.next_timer()
+    }
+
+    /// Returns true if the timer expires at `due`.
+    pub fn expire(&mut self, due: Instant) -> bool {
+        self.suspension.expire(due)
+    }
+
+    /// Asserts the safety rule, when the installed ring reports quorum.
+    pub fn assert_may_be_quorate(&self, now: Instant) {
+        assert!(!self.suspension.is_owing(), "quorum must wait for the promises of all members");
+        assert!(!self.promises.is_broken_by_quorum(now), "quorum must not break a promise");
+    }
+}
