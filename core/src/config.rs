@@ -152,6 +152,7 @@ pub struct TotemOptions {
     pub downcheck: Option<u32>,
     pub fast_membership: Option<bool>,
     pub failure_timeout: Option<u32>,
+    pub stall_budget: Option<u32>,
     pub relay: Option<bool>,
 }
 
@@ -182,6 +183,7 @@ impl TotemOptions {
             downcheck: number("totem.downcheck"),
             fast_membership: number("evensong.fast_membership").map(|yes| yes == 1),
             failure_timeout: number("evensong.failure_timeout_ms"),
+            stall_budget: number("evensong.stall_budget_ms"),
             relay: number("evensong.relay").map(|yes| yes == 1),
         }
     }
@@ -216,7 +218,7 @@ impl TotemConfig {
             .filter(|ms| *ms < token);
         let consensus = |token: u32| or(options.consensus, (1.2 * f64::from(token)) as u32);
         let failure = FailureConfig::derive(
-            options.failure_timeout,
+            options,
             heartbeat.unwrap_or(token).saturating_add(consensus(token)),
             unscaled.saturating_add(consensus(unscaled)),
             unscaled,

@@ -1,5 +1,6 @@
 //! The timeouts of fast membership, evensong's failure detection (see `docs/FAILOVER.md`).
 
+use super::TotemOptions;
 use crate::time::Span;
 pub use crate::wire::commit::FAILURE_TIMEOUT_MS;
 
@@ -7,8 +8,6 @@ pub use crate::wire::commit::FAILURE_TIMEOUT_MS;
 /// watchdog of 60 s expires.
 const COEFFICIENT_CAP_MS: u32 = 30_000;
 
-/// The stall budget at the default failure timeout. It scales with `evensong.failure_timeout_ms`.
-const STALL_BUDGET_MS: u64 = 20_000;
 /// The time after which the arbiter, corosync-qnetd, drops a silent client.
 const ARBITER_TIMEOUT: Span = Span::from_millis(12_000);
 
@@ -22,19 +21,19 @@ pub struct FailureConfig {
     pub stall_limit: Span,
     /// `totem.token` without the coefficient.
     pub token: Span,
-    /// The total time for which one member may keep the ring from delivering before it is removed.
-    pub stall_budget: Span,
+    /// `evensong.stall_budget_ms`: the total time for which one member may keep the ring from delivering before it is
+    /// removed. By default there is no such limit.
+    pub stall_budget: Option<Span>,
 }
 
 impl FailureConfig {
-    /// `setting_ms` is `evensong.failure_timeout_ms`. `classic_ms` is how long corosync takes to remove a silent node,
-    /// and `unscaled_ms` is that time without `token_coefficient`. `token_ms` is `totem.token`, also without the
-    /// coefficient.
-    pub(super) fn derive(setting_ms: Option<u32>, classic_ms: u32, unscaled_ms: u32, token_ms: u32) -> FailureConfig {
+    /// `classic_ms` is how long corosync takes to remove a silent node, and `unscaled_ms` is that time without
+    /// `token_coefficient`. `token_ms` is `totem.token`, also without the coefficient.
+    pub(super) fn derive(options: &TotemOptions, classic_ms: u32, unscaled_ms: u32, token_ms: u32) -> FailureConfig {
         let default = classic_ms.min(unscaled_ms.max(COEFFICIENT_CAP_MS));
         let ms = |ms: u32| Span::from_millis(ms.max(*FAILURE_TIMEOUT_MS.start()).into());
-        let timeout = ms(setting_ms.filter(|ms| *ms != 0).unwrap_or(default));
-        let stall_budget = Span::from_millis(STALL_BUDGET_MS * timeout.as_millis() / ms(default).as_millis());
+        let timeout = ms(options.failure_timeout.filter(|ms| *ms != 0).unwrap_or(default));
+        let stall_budget = options.stall_budget.filter(|ms| *ms != 0).map(|ms| Span::from_millis(ms.into()));
         let token = Span::from_millis(token_ms.into());
         FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget }
     }
@@ -77,14 +76,13 @@ mod tests {
         assert_eq!([30_000, 10_000, 5000].map(|ms| failure.with_device(ms).timeout.as_millis()), [1000, 2000, 6600]);
     }
 
-    /// The budget is 20 s at the default failure timeout, which is 6.6 s with two nodes.
     #[test]
-    fn the_stall_budget_scales_with_the_setting() {
-        let budget = |failure_timeout| {
-            let options = TotemOptions { failure_timeout, ..TotemOptions::default() };
-            TotemConfig::derive(&options, 2).failure.expect("fast membership is on").stall_budget.as_millis()
+    fn there_is_no_stall_budget_unless_it_is_set() {
+        let budget = |stall_budget| {
+            let options = TotemOptions { stall_budget, ..TotemOptions::default() };
+            TotemConfig::derive(&options, 2).failure?.stall_budget.map(|budget| budget.as_millis())
         };
-        assert_eq!([None, Some(3300), Some(66_000)].map(budget), [20_000, 10_000, 200_000]);
+        assert_eq!([None, Some(0), Some(20_000)].map(budget), [None, None, Some(20_000)]);
     }
 
     #[test]

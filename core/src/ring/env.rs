@@ -142,9 +142,9 @@ impl Env {
         self.config.failure.map(Terms::from)
     }
 
-    /// The total time for which one member may stall the ring before it is removed; unlimited without fast membership.
-    pub fn stall_budget(&self) -> Span {
-        self.config.failure.map_or(Span(u64::MAX), |failure| failure.stall_budget)
+    /// The total time for which one member may stall the ring before it is removed, if the operator has set one.
+    pub fn stall_budget(&self) -> Option<Span> {
+        self.config.failure?.stall_budget
     }
 
     /// Whether all-to-all traffic is avoided. The nodelist must exceed `LARGE_RING`, and the ring must be leased, which

@@ -257,6 +257,7 @@ const EVENSONG: &[(&str, Kind)] = &[
     // Has no effect; accepted because released versions had it.
     ("accelerated_frames", Int(0, 16_384)),
     ("fail_recv_timeout_ms", U32),
+    ("stall_budget_ms", U32),
     ("fast_membership", YES_NO),
     ("failure_timeout_ms", Int(*FAILURE_TIMEOUT_MS.start() as i64, *FAILURE_TIMEOUT_MS.end() as i64)),
     ("offload", YES_NO),

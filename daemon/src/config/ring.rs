@@ -42,9 +42,10 @@ fn number(entry: &Entry) -> Option<u32> {
 pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
     // `failure_timeout_ms` is left out, because the `check` module has already checked its range.
     let options = TotemOptions { failure_timeout: None, ..options(root) };
-    if let Some(entry) = root.last("evensong", "failure_timeout_ms").filter(|_| options.fast_membership == Some(false))
-    {
-        problems.warning(&entry.at, "evensong.failure_timeout_ms", "ignored: fast_membership is no");
+    for key in ["failure_timeout_ms", "stall_budget_ms"] {
+        if let Some(entry) = root.last("evensong", key).filter(|_| options.fast_membership == Some(false)) {
+            problems.warning(&entry.at, &format!("evensong.{key}"), "ignored: fast_membership is no");
+        }
     }
     check_raised_failure_timeout(root, nodes, problems);
     zeros(root, &TotemConfig::derive(&options, nodes), problems);

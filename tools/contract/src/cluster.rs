@@ -169,6 +169,11 @@ impl Cluster {
         with_consensus(self.token_timeout())
     }
 
+    /// `evensong.stall_budget_ms`, if the cluster has a stall budget. It is 20 s with the default failure timeout.
+    pub fn budget(&self) -> Option<Duration> {
+        self.stall_budget.then(|| self.scaled(Duration::from_secs(20)))
+    }
+
     /// The `failure_timeout_ms` in a node's file.
     pub fn failure_timeout_of(&self, node: usize) -> Option<Duration> {
         self.own_timeout.filter(|(own, _)| *own == node).map(|(_, timeout)| timeout).or(self.failure_timeout)

@@ -6,7 +6,7 @@
 //! - If this node's own lease has expired, it steps down (`step_down`).
 //! - A member is rejected when this node's promise to it has expired, or later if its daemon hangs (`reject_silent`).
 //! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`).
-//! - A member that stalls the ring too often or for too long is rejected (`limits`).
+//! - A member that exceeds the stall limit, or a stall budget that the operator has set, is rejected (`limits`).
 //!
 //! A *long visit* is a token visit whose frames take so long to transmit that the token is late although no node has
 //! failed. `Terms::ticks` and `Terms::margin` define the tick and the margin, and the parent module the other terms.
@@ -417,7 +417,7 @@ impl Monitor {
 
     /// Whether `accuser` has rejected nodes for their stalls, and this node's own evidence agrees for all of them.
     fn shares_verdict(&self, accuser: &Member, scene: &Scene<'_>) -> bool {
-        let (now, half) = (scene.env.now, scene.env.stall_budget() / 2);
+        let (now, half) = (scene.env.now, scene.env.stall_budget().unwrap_or_default() / 2);
         let mut accused = self.leases.active().filter(|(node, _)| accuser.rejects.contains(node));
         accuser.flags & flag::ACCUSES != 0
             && self.can_spare(&accuser.rejects, scene)

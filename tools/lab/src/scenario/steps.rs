@@ -27,6 +27,7 @@ pub fn config(cluster: &Cluster) -> Config {
     }
     let mut own =
         String::from_iter(cluster.failure_timeout.map(|it| format!("  failure_timeout_ms: {}\n", it.as_millis())));
+    own.extend(cluster.budget().map(|it| format!("  stall_budget_ms: {}\n", it.as_millis())));
     if !cluster.fast_membership {
         own += "  fast_membership: no\n";
     }

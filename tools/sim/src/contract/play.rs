@@ -73,6 +73,7 @@ impl Player {
         options.totem = TotemOptions {
             token: Some(millis(cluster.token)),
             failure_timeout: cluster.failure_timeout.map(millis),
+            stall_budget: cluster.budget().map(millis),
             token_coefficient: Some(millis(cluster.token_coefficient)),
             fast_membership: (!cluster.fast_membership).then_some(false),
             seqno_unchanged_const: self.holds_token_early.then_some(3),

@@ -1,10 +1,11 @@
-//! The stall budget: how much a node may stall the ring before it is removed, and how long it is then kept out.
+//! The stalls that are charged to a node, and how long it is kept out after a removal.
 //!
-//! A *stall* is a period in which the ring cannot deliver. The budget is a leaky bucket. Each stall that a node causes
+//! A *stall* is a period in which the ring cannot deliver. The account is a leaky bucket. Each stall that a node causes
 //! adds its duration to the node's bucket, even if it ends in the node's removal. A failed merge counts as a stall too.
-//! A node is removed when its bucket reaches the size of the budget, unless the ring needs it for a majority. To be
-//! readmitted, a removed node must stay in unbroken two-way contact for a while: its *probation*. A restart of the
-//! node's daemon empties its bucket.
+//! A restart of the node's daemon empties its bucket.
+//!
+//! By default the account only tells the operator which node stalls the ring. With `evensong.stall_budget_ms`, a node
+//! is removed when its bucket reaches that size, unless the ring needs it for a majority.
 
 use crate::time::{Instant, Span};
 
@@ -19,6 +20,8 @@ const LEAK_DIVISOR: u64 = 10;
 /// Two stalls alone, such as the two pauses of a VM snapshot, never use up the budget: the stalls other than the two
 /// longest must add up to a tenth of the budget.
 const REST_DIVISOR: u64 = 10;
+/// What the bucket holds without a budget. It is then empty at most ten minutes after the last stall.
+const REPORTED_MAX: Span = Span::from_millis(60_000);
 
 /// The stalls charged to one run of another node's daemon.
 #[derive(Debug, Default)]
@@ -44,7 +47,7 @@ impl Budget {
     }
 
     /// Charges a stall that ends `now`. Returns whether that uses up a budget of this `size`.
-    pub fn charge(&mut self, stall: Span, size: Span, now: Instant) -> bool {
+    pub fn charge(&mut self, stall: Span, size: Option<Span>, now: Instant) -> bool {
         let level = self.level_at(now - stall);
         if level == Span::ZERO {
             (self.stalls, self.longest, self.rest) = Default::default();
@@ -52,9 +55,9 @@ impl Budget {
         let mut three = [self.longest[0], self.longest[1], stall];
         three.sort_unstable();
         (self.stalls, self.longest, self.rest) = (self.stalls + 1, [three[1], three[2]], self.rest + three[0]);
-        // The bucket holds at most twice the budget.
-        (self.level, self.charged_at) = ((level + stall).min(size * 2), now);
-        self.is_exhausted = self.level >= size && self.rest >= size / REST_DIVISOR;
+        let capacity = size.map_or(REPORTED_MAX, |size| size * 2);
+        (self.level, self.charged_at) = ((level + stall).min(capacity), now);
+        self.is_exhausted = size.is_some_and(|size| self.level >= size && self.rest >= size / REST_DIVISOR);
         self.is_exhausted
     }
 
@@ -83,7 +86,7 @@ impl Budget {
 mod tests {
     use super::*;
 
-    const BUDGET: Span = Span::from_millis(20_000);
+    const BUDGET: Option<Span> = Some(Span::from_millis(20_000));
 
     /// Charges stalls, given as (ms since the previous stall, ms of the stall). Returns the time in ms at which the
     /// budget is used up, if it is.
