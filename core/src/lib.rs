@@ -20,6 +20,7 @@ pub mod observation;
 pub mod output;
 pub mod pack;
 pub mod ring;
+mod round_trip;
 pub mod run;
 pub mod seq;
 pub mod service;

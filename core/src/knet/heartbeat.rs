@@ -4,7 +4,9 @@
 //! an *early* ping is sent once, on an event such as a late token, and *repeated* pings are sent at a high rate while a
 //! pong is overdue or the link's quality is being measured.
 
+use super::pings::{Pings, Pong, Stamp, GAP_MAX};
 use super::settings::LinkSettings;
+use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
 
 /// [`Heartbeat::on_late_token`] calls that are closer together than this belong to the same delay of the token.
@@ -24,8 +26,6 @@ const WATCH_RATE: u64 = 32;
 const BACKOFF_DIVISOR: u64 = 64;
 /// With up to this many peers, extra pings are not throttled.
 pub(super) const FULL_RATE_PEERS: u64 = 16;
-/// Consecutive lost pings count as at most this many, so that a single outage does not look like a lossy link.
-const GAP_MAX: u32 = 12;
 /// Each lost ping adds one to a link's loss score, and each pong subtracts this much. The score therefore grows only if
 /// more than two thirds of the pings are lost.
 const PONG_CREDIT: u32 = 2;
@@ -53,20 +53,11 @@ impl PingThrottle {
     }
 }
 
-/// Identifies a ping.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Stamp {
-    /// Counts the link's pings from 1.
-    pub number: u64,
-    pub sent: Instant,
-}
-
 /// The measurement that one pong provides.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Answer {
     pub round_trip: Span,
-    /// The number of unanswered pings between the previous answered ping and this one, at most [`GAP_MAX`]. They are
-    /// lost rather than delayed, because a queue keeps pings in order.
+    /// The number of earlier pings that this pong shows to be lost, at most [`GAP_MAX`].
     pub lost: u32,
     /// Whether the link carried enough of the ring's own data to overflow a queue, which would explain the loss.
     pub loaded: bool,
@@ -91,15 +82,10 @@ pub(super) struct Heartbeat {
     overdue: bool,
     last_ping: Option<Instant>,
     last_pong: Instant,
-    /// When the newest answered ping was sent.
-    answered: Option<Instant>,
+    pings: Pings,
     /// Since when a pong has been outstanding.
     waiting: Option<Instant>,
-    round_trip: Span,
-    /// The number of the last ping that was sent.
-    last_number: u64,
-    /// The number of the newest answered ping.
-    answered_number: u64,
+    round_trip: RoundTrip,
     loss_score: u32,
     /// Whether the link is down because it loses most pings.
     failing: bool,
@@ -143,12 +129,17 @@ impl Heartbeat {
     }
 
     pub fn answered(&self) -> Option<Instant> {
-        self.answered
+        self.pings.answered()
     }
 
     /// The time after which a pong is overdue: four round trips, but at least [`OVERDUE_MIN`].
-    pub fn overdue_after(&self) -> Span {
-        OVERDUE_MIN.max(Span(self.round_trip.0.saturating_mul(4)))
+    fn overdue_after(&self) -> Span {
+        OVERDUE_MIN.max(self.round_trip.latest() * 4)
+    }
+
+    /// The time after which the reply to an MTU probe is lost, if a later ping has been answered.
+    pub fn lost_after(&self) -> Span {
+        self.overdue_after().max(self.round_trip.limit())
     }
 
     /// Requests an early ping.
@@ -206,28 +197,24 @@ impl Heartbeat {
         }
         (self.last_ping, self.early_ping) = (Some(now), false);
         self.waiting.get_or_insert(now);
-        self.last_number += 1;
-        Stamp { number: self.last_number, sent: now }
+        self.pings.send(now)
     }
 
-    /// Handles the pong to `ping`. Returns `None` if the pong is replayed, is older than a pong that has already
-    /// arrived, or answers a ping that was never sent.
+    /// Handles the pong to `ping`. Returns `None` if the pong is replayed or answers a ping that was never sent, and if
+    /// it is both overtaken and later than the ping timeout.
     pub fn on_pong(&mut self, ping: Stamp, loaded: bool, settings: &LinkSettings, now: Instant) -> Option<Answer> {
-        let Stamp { number, sent } = ping;
-        // An equal send time does not mean a replay, because path MTU discovery sends several pings at one instant.
-        let is_new = Some(sent) >= self.answered && number > self.answered_number;
-        if !is_new || Some(sent) > self.last_ping || number > self.last_number {
-            return None;
-        }
-        // Pings before the first pong do not count as lost, because the peer may not have been running.
-        let skipped = if self.answered.is_some() { number - self.answered_number - 1 } else { 0 };
-        let answer = Answer { round_trip: now.since(sent), lost: skipped.min(GAP_MAX.into()) as u32, loaded };
-        (self.answered, self.answered_number, self.last_pong) = (Some(sent), number, now);
-        self.waiting = (self.answered < self.last_ping).then_some(now);
+        let round_trip = now.since(ping.sent);
+        let is_timely = round_trip <= settings.ping_timeout;
+        let pong = self.pings.answer(ping).filter(|pong| is_timely || *pong == Pong::Newest)?;
+        self.round_trip.record(round_trip.min(settings.ping_timeout));
+        let answer = Answer { round_trip, lost: self.pings.take_lost(self.round_trip.limit(), now), loaded };
+        self.last_pong = now;
+        self.waiting = (self.pings.answered() < self.last_ping).then_some(now);
+        self.loss_score = self.loss_score.saturating_sub((pong == Pong::GivenUp).into());
         // Loss that the ring's own data can explain does not count against a link that is up.
         self.update_loss_score(if loaded && self.up { 0 } else { answer.lost });
-        if answer.round_trip <= settings.ping_timeout {
-            (self.round_trip, self.overdue) = (answer.round_trip, false);
+        if is_timely {
+            self.overdue = false;
             self.pongs = self.pongs.saturating_add(1);
             self.throttled_until = if self.up { self.throttled_until } else { now };
             self.up |= self.pongs > settings.pong_count && !self.failing && self.loss_score < GAP_MAX;
@@ -262,7 +249,7 @@ impl Heartbeat {
     /// timely pong has arrived since the link was created or last timed out.
     fn limits(&self, settings: &LinkSettings) -> Option<(Instant, Instant)> {
         let since = self.waiting.filter(|_| self.pongs > 0)?;
-        let timeout = self.last_pong.after(settings.ping_timeout).after(self.round_trip).after(self.round_trip);
+        let timeout = self.last_pong.after(settings.ping_timeout).after(self.round_trip.latest() * 2);
         // A ping that was sent late still gets half the timeout for its pong.
         Some((since.after(self.overdue_after()), timeout.max(since.after(Span(settings.ping_timeout.0 / 2)))))
     }

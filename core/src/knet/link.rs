@@ -4,7 +4,8 @@
 use std::net::IpAddr;
 
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
-use super::heartbeat::{Heartbeat, Stamp};
+use super::heartbeat::Heartbeat;
+use super::pings::Stamp;
 use super::pmtu::Pmtu;
 use super::quality::Quality;
 use super::settings::{LinkSettings, Settings};
@@ -213,7 +214,7 @@ impl Link {
     fn probe_deadline(&self, all: &Settings) -> Option<Instant> {
         let rounds = (all.peers.len().saturating_sub(1) / PEERS_PER_MTU_INTERVAL).max(1);
         let interval = Span(all.pmtud_interval.0.saturating_mul(rounds as u64));
-        let deadline = self.pmtu.deadline(interval, self.heartbeat.answered(), self.heartbeat.overdue_after());
+        let deadline = self.pmtu.deadline(interval, self.heartbeat.answered(), self.heartbeat.lost_after());
         deadline.filter(|_| self.heartbeat.is_up() && all.mtu.is_none())
     }
 

@@ -21,6 +21,7 @@ mod keyring;
 mod link;
 mod opener;
 mod packet_key;
+mod pings;
 mod pmtu;
 mod quality;
 mod reassembly;

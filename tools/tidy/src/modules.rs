@@ -7,7 +7,7 @@ use crate::references::References;
 /// layer, modules that are joined by `+` may import each other, and those separated by a space may not.
 const CORE: &[&str] = &[
     "time+seq+run+flight",
-    "wire",
+    "wire round_trip",
     "pack+map+config+links features votes observation",
     "health",
     "input+output+frames+submit",
