@@ -129,8 +129,7 @@ impl Engine {
     /// send every packet of the batch on each of them. Returns `None` if no destination is reachable, or a frame is
     /// empty or too large.
     ///
-    /// Status frames take all links, up or down, except those that lose most pings. A status frame must be uncompressed
-    /// and alone in `frames`.
+    /// Status frames take all links that can carry data. A status frame must be uncompressed and alone in `frames`.
     pub fn send(
         &mut self,
         to: NodeId,
@@ -177,8 +176,10 @@ impl Engine {
                 link.on_data_sent(packets, bytes, &mut self.local);
                 link.sent_large |= batch.frames.stride() > SMALL;
                 paths.push(link.path);
-                // A status frame shows that the token is late.
-                if status && !(skips_early_pings && link.heartbeat.is_up()) {
+            }
+            // A status frame shows that the token is late.
+            for link in host.links.iter_mut().filter(|_| status) {
+                if !link.heartbeat.is_failing() && !(skips_early_pings && link.heartbeat.is_up()) {
                     link.heartbeat.on_late_token(now);
                     self.deadline = self.deadline.min(Some(link.deadline(&self.local.settings).max(now)));
                 }

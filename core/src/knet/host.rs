@@ -236,11 +236,10 @@ impl Host {
         LinkSet::of(self.links.iter().filter(|link| link.address.is_some()))
     }
 
-    /// The links for a status frame, by which a member shows that it is alive while the token is late. A link that
-    /// loses most pings is left out: it carries no data, so status frames on it would keep a node in the membership
-    /// although the token cannot reach that node.
+    /// The links for a status frame, by which a member shows that it is alive while the token is late. Only links that
+    /// can carry data qualify. On any other, status frames would keep or admit a node that the ring cannot reach.
     pub fn status_route(&self) -> LinkSet {
-        LinkSet::of(self.links.iter().filter(|link| link.address.is_some() && !link.heartbeat.is_failing()))
+        LinkSet::of(self.links_in_use())
     }
 
     /// The links for the next batch. An `urgent` batch (a retransmitted token) takes every link whose address is known,

@@ -348,7 +348,7 @@ impl Leases {
         let Some(terms) = self.terms else { return };
         self.from_candidates.retain(|_, until| *until > sent);
         let until = self.from_candidates.entry(node).or_default();
-        *until = (*until).max(sent + terms.lease_of(time));
+        *until = (*until).max(sent + terms.lease_of(time.min(terms.longest_promise())));
     }
 
     /// Records a sentinel's report that its daemon hangs. That postpones the member's removal up to the stall limit,

@@ -41,8 +41,6 @@ const LATELY: Span = Span::from_millis(800);
 const RECENTLY: Span = Span::from_millis(2000);
 /// Members that joined within this time of each other count as equally old, as when they start together.
 const SAME_AGE: Span = Span::from_millis(3000);
-/// The rotations that a new ring needs until it is installed.
-const JOIN_ROTATIONS: u64 = 8;
 /// After a pause, a busy machine reads the queued frames at least this many times as fast as they arrived.
 const READING_SPEEDUP: u64 = 16;
 /// The most time that is granted for reading those frames.
@@ -184,20 +182,11 @@ impl Monitor {
         self.news.take()
     }
 
-    /// Whether a node with this `round_trip` could keep its lease, and join within the stall limit. Any round trip is
-    /// tolerated if that of a member is over the limit too, because the delay may then not be the new node's fault.
-    pub fn tolerates(&self, round_trip: Span, peers: &Peers) -> bool {
-        let limit = self
-            .leases
-            .terms
-            .map_or(Span(u64::MAX), |terms| (terms.timeout / 2).min(terms.stall_limit / JOIN_ROTATIONS));
-        round_trip < limit || self.leases.active().any(|(node, _)| peers[node].contact.round_trip >= limit)
-    }
-
     /// Gives the members time to answer if this node has not run for a while.
     pub fn notice_pause(&mut self, peers: &Peers, now: Instant) {
         let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };
-        let round_trip = self.leases.all().map(|(node, _)| peers[node].contact.round_trip).min().unwrap_or_default();
+        let round_trip =
+            self.leases.all().map(|(node, _)| peers[node].contact.round_trip.latest()).min().unwrap_or_default();
         // Frames have queued up during the pause. Extra time to read them is granted only if all members' promises to
         // this node have lapsed anyway. It grows with the time since the last of them lapsed.
         self.leases.update();

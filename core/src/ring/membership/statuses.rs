@@ -17,6 +17,7 @@ use super::totem::state::{Demand, State, Transition};
 use super::Membership;
 use crate::config::DataPath;
 use crate::ring::env::{send, Call, Env, ALL};
+use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::status::{flag, Body, Incarnation, Status, StatusFrame};
@@ -82,13 +83,14 @@ impl Membership {
         // not fresh.
         let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
+        let terms = self.exchange_terms(call.env);
         let (is_member, peer) = (self.watches(from), self.peers.entry(from));
         peer.candidacy.on_sign(now);
         peer.needs_full_size |= has(flag::FULL_SIZE) && !is_member;
-        let (needs_padding, answered) = (peer.needs_full_size && !is_member, peer.contact.answered);
+        let (needs_padding, before) = (peer.needs_full_size && !is_member, peer.contact);
         let receipt = match needs_padding && !has(flag::PADDED) {
             true => Receipt::Unproven,
-            false => self.exchange.receive(&mut peer.contact, run, &status, self.monitor.leases.terms, now),
+            false => self.exchange.receive(&mut peer.contact, run, &status, terms, now),
         };
         match receipt {
             Receipt::Duplicate => return demand,
@@ -102,7 +104,13 @@ impl Membership {
                 demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
             }
             Receipt::Fresh(sent) => {
-                let answers = sent > answered && self.monitor.tolerates(now.since(sent), &self.peers);
+                // A member with a longer round trip could not keep its lease.
+                let is_usable = terms.is_some_and(|terms| now.since(sent) <= terms.timeout / 2);
+                let answers = is_usable && sent > before.answered;
+                if answers {
+                    let is_reply = peer.contact.replied > before.replied;
+                    peer.candidacy.on_answer(is_reply, peer.contact.round_trip, now);
+                }
                 demand = self.on_foreign_status(from, run, status, (sent, answers), call).or(demand)
             }
         }
@@ -153,7 +161,8 @@ impl Membership {
             }
         }
         self.on_hearsay(Vec::from_iter(status.hears.into_iter().filter(|node| !self.members.contains(node))), now);
-        self.monitor.leases.renew_promise(from, sent, self.peers[from].contact.allowance(), now);
+        let contact = self.peers[from].contact;
+        self.monitor.leases.renew_promise(from, sent, contact.allowance().max(contact.round_trip.limit()), now);
         let demand = is_news.then(|| self.check_members(call)).flatten();
         demand.or(self.permit.is_running().then_some(Demand::Review))
     }
@@ -215,9 +224,14 @@ impl Membership {
         }
     }
 
+    /// The timeouts for which an answer is awaited: those of the watched ring, or else this node's own.
+    fn exchange_terms(&self, env: &Env) -> Option<Terms> {
+        self.monitor.leases.terms.or(env.own_terms())
+    }
+
     /// Asks a node for its status.
     pub(super) fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
-        let is_current = self.peers[to].contact.is_current(self.monitor.leases.terms, call.env.now);
+        let is_current = self.peers[to].contact.is_current(self.exchange_terms(call.env), call.env.now);
         self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
     }
 

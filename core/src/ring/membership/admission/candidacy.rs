@@ -2,19 +2,20 @@
 //!
 //! A foreign node is *running* if there was any recent sign of it, and *in contact* if it keeps answering this node's
 //! status requests. `admission` uses this evidence to decide which rings merge. Before a node that was removed is
-//! readmitted, its contact must last for a *probation* period.
+//! readmitted, it must answer the requests of a *probation* period without a break in the contact. Late answers count,
+//! because a path that only delays packets can carry the ring.
 
 use std::cmp::Reverse;
 
 use evensong_proto::ids::NodeId;
 
-use crate::ring::membership::contact::budget::SHORT_WAIT;
+use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
 use crate::wire::status::{flag, Status};
 
 /// The interval of status requests to foreign nodes.
 pub const PERIOD: Span = Span::from_millis(200);
-/// A longer gap between two answers breaks the contact.
+/// A longer gap between two answers breaks the contact, unless the round trips of the path explain it.
 pub const GAP: Span = Span(3 * PERIOD.0);
 /// A foreign node is polled for this long after the last sign of it.
 pub const INTEREST: Span = Span::from_millis(3000);
@@ -57,8 +58,12 @@ pub struct Candidacy {
     running: Option<(Instant, Instant)>,
     /// Whether the node has been logged as unreachable.
     reported: bool,
-    /// Since when the node has answered every request.
-    steady_since: Instant,
+    /// The requests that the node has answered in the current contact.
+    replies: u64,
+    /// How late an answer may be on the path to the node.
+    delay: Span,
+    /// Whether the contact has begun since the previous status.
+    is_new: bool,
     /// Since when the node reports `flag::ACCEPTED`: all members of this ring have found it ready to join.
     pub accepted_since: Instant,
     poll_until: Instant,
@@ -74,7 +79,9 @@ pub struct Candidacy {
 impl Candidacy {
     /// How long the current contact has lasted; `None` without contact.
     pub fn contact(&self, now: Instant) -> Option<Span> {
-        self.contact.filter(|(_, last)| now.since(*last) <= GAP + self.slack).map(|(since, _)| now.since(since))
+        self.contact
+            .filter(|(_, last)| now.since(*last) <= GAP + self.slack + self.delay)
+            .map(|(since, _)| now.since(since))
     }
 
     /// Whether the node is in contact and its latest status has `flag`.
@@ -100,10 +107,9 @@ impl Candidacy {
         self.contact(now).is_some() && nodes.iter().all(|node| self.hears.binary_search(node).is_ok())
     }
 
-    /// The time that remains of a probation of length `wait`; `None` without contact. During the last `SHORT_WAIT` of
-    /// it, the node must answer every request.
+    /// The time that remains of a probation of length `wait`; `None` without contact.
     pub fn remaining(&self, wait: Span, now: Instant) -> Option<Span> {
-        Some((wait - self.contact(now)?).max(wait.min(SHORT_WAIT) - now.since(self.steady_since)))
+        self.contact(now).map(|_| wait - (PERIOD + self.slack / 3) * self.replies)
     }
 
     /// How long the node is known to have been running; `None` if there is no recent sign of it.
@@ -113,7 +119,7 @@ impl Candidacy {
 
     /// Whether the node has been running for a while without any two-way contact.
     pub fn is_unreachable(&self, now: Instant) -> bool {
-        let timeout = OUTSIDE_TIMEOUT + self.slack;
+        let timeout = OUTSIDE_TIMEOUT + self.slack + self.delay;
         self.running(now) > Some(timeout) && self.contact.is_none_or(|(_, last)| now.since(last) > timeout)
     }
 
@@ -147,20 +153,23 @@ impl Candidacy {
         self.running = self.is_polled(now).then(|| (now - running.unwrap_or_default(), now));
     }
 
-    /// Records a fresh status (see `exchange`). `answers` is true if the status echoes a later timestamp of this node
-    /// than any status before it, and the round trip was short enough. Returns the flags that are newly set; all flags
-    /// count as new if the contact is new or the foreign node's ring has changed.
-    pub fn on_status(&mut self, status: Status, answers: bool, now: Instant) -> u16 {
+    /// Records that a fresh status (see `exchange`) echoes a later timestamp of this node than any before it.
+    /// `is_reply` is false if that status is a request of the node's own.
+    pub fn on_answer(&mut self, is_reply: bool, round_trip: RoundTrip, now: Instant) {
+        self.delay = round_trip.limit();
         let lasted = self.contact(now);
-        let raised = status.flags & !lasted.filter(|_| self.members == status.members).map_or(0, |_| self.flags);
+        self.replies = lasted.map_or(0, |_| self.replies + u64::from(is_reply));
+        (self.contact, self.is_new) = (Some((now - lasted.unwrap_or_default(), now)), lasted.is_none());
+    }
+
+    /// Records the content of a fresh status. Returns the flags that are newly set; all flags count as new if the
+    /// contact is new or the foreign node's ring has changed.
+    pub fn on_status(&mut self, status: Status, now: Instant) -> u16 {
+        let is_known = !std::mem::take(&mut self.is_new) && self.members == status.members;
+        let raised = status.flags & !if is_known { self.flags } else { 0 };
         // An empty member list means that the sender still counts this node as a member of its ring.
         if status.members.is_empty() {
             self.contact = None;
-        } else if answers {
-            if self.contact.is_none_or(|(_, last)| now.since(last) > PERIOD * 3 / 2 + self.slack) {
-                self.steady_since = now;
-            }
-            self.contact = Some((now - lasted.unwrap_or_default(), now));
         }
         if raised & flag::ACCEPTED != 0 {
             self.accepted_since = now;

@@ -24,9 +24,9 @@ use crate::wire::status::{flag, Incarnation, Mark, Status};
 
 /// The time to agree on a merged ring, in addition to four join intervals and two round trips.
 const MERGE_TIMEOUT: Span = Span::from_millis(1200);
-/// The length of a candidate's promise to the members of a ring that it may join. It must be shorter than
-/// `MERGE_TIMEOUT`: if the candidate has promised two rings and then joins one, its promise to the other has to expire
-/// before that merge times out.
+/// The length of a candidate's promise to the members of a ring that it may join, beside the delay of the path. It
+/// must be shorter than `MERGE_TIMEOUT`: if the candidate has promised two rings and then joins one, its promise to the
+/// other has to expire before that merge times out.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 
 impl Membership {
@@ -60,19 +60,16 @@ impl Membership {
             self.promise_to_host(from, now);
         }
         if self.rank_flags() != 0 {
-            self.monitor.leases.on_candidate_promise(
-                from,
-                sent,
-                Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE),
-            );
+            self.monitor.leases.on_candidate_promise(from, sent, Span::from_millis(status.promise_ms.into()));
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_disjoint), now);
-        let raised = self.peers.meet(from, run).candidacy.on_status(status, answers, now);
+        let raised = self.peers.meet(from, run).candidacy.on_status(status, now);
         // A status shows whether its sender takes part in the merge only if it answers a request that was sent after
         // the inviting join had been repeated. Before that, the sender may not have received the join.
+        let delay = self.peers[from].contact.round_trip.limit();
         let has_answered = |merge: &Merge| {
             let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
-            is_partner && sent > merge.began + env.config.join * 2
+            is_partner && sent > merge.began + env.config.join * 2 + delay
         };
         self.poll(from, INTEREST, now);
         let is_willing = self.peers[from].candidacy.is_willing(self.state == State::Gather, now);
@@ -130,7 +127,11 @@ impl Membership {
     fn promise_to_host(&mut self, host: NodeId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
-            self.monitor.leases.promise_as_candidate(host, now + CANDIDATE_PROMISE, now);
+            self.monitor.leases.promise_as_candidate(
+                host,
+                now + CANDIDATE_PROMISE + self.peers[host].contact.round_trip.limit(),
+                now,
+            );
         }
     }
 
@@ -165,7 +166,8 @@ impl Membership {
     }
 
     fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
-        let round_trip = members.iter().map(|node| self.peers[*node].contact.round_trip).max().unwrap_or_default();
+        let round_trip =
+            members.iter().map(|node| self.peers[*node].contact.round_trip.limit()).max().unwrap_or_default();
         let timeout = MERGE_TIMEOUT + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2;
         self.begin_merge(members, Some(env.now + timeout), env);
         Demand::Gather

@@ -108,7 +108,8 @@ impl Peers {
             of(node).says(flag::ACCEPTED, now) && of(node).members == ring && self.has_passed(*node, now)
         };
         let (accepted, others): (Vec<NodeId>, Vec<NodeId>) = ring.iter().partition(|node| is_accepted(node));
-        let has_waited = accepted.iter().all(|node| now.since(of(node).accepted_since) >= COMPANION_WAIT);
+        let delay = ring.iter().map(|node| self[*node].contact.round_trip.limit()).max().unwrap_or_default();
+        let has_waited = accepted.iter().all(|node| now.since(of(node).accepted_since) >= COMPANION_WAIT + delay * 2);
         others.iter().all(|node| has_waited && !of(node).hears_all(hosts, now)).then_some(accepted)
     }
 

@@ -8,6 +8,7 @@
 //! contact.
 
 use crate::ring::terms::Terms;
+use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
 use crate::wire::status::{Incarnation, Status};
 
@@ -15,8 +16,6 @@ use crate::wire::status::{Incarnation, Status};
 const ECHO_AGE_MIN: Span = Span::from_millis(2000);
 /// An answer may take this much longer than one and a half round trips.
 const JITTER: Span = Span::from_millis(50);
-/// Longer round trips count as this long when the time for an answer is computed.
-const LONG_PATH: Span = Span::from_millis(1000);
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,8 +48,8 @@ pub struct Contact {
     pub answered: Instant,
     /// When this node sent the latest stamp that was echoed in a direct reply.
     pub replied: Instant,
-    /// The round-trip time of that reply.
-    pub round_trip: Span,
+    /// The round trips of such replies.
+    pub round_trip: RoundTrip,
     /// When this node last sent a status to the other node.
     pub sent: Option<Instant>,
 }
@@ -58,7 +57,7 @@ pub struct Contact {
 impl Contact {
     /// The time after which a request without an answer counts as missed.
     pub fn allowance(&self) -> Span {
-        self.round_trip.min(LONG_PATH) * 3 / 2 + JITTER
+        self.round_trip.latest() * 3 / 2 + JITTER
     }
 
     /// Whether each side still has a stamp of the other that is recent enough to echo.
@@ -124,7 +123,8 @@ impl Exchange {
         // Only a reply measures the round trip. A request, which has an odd `replies` count, echoes a stamp that
         // arrived some time ago.
         if sent > contact.replied && status.replies.is_multiple_of(2) {
-            (contact.replied, contact.round_trip) = (sent, now.since(sent));
+            contact.replied = sent;
+            contact.round_trip.record(now.since(sent));
         }
         (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
         contact.echo = echo;
