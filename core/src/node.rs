@@ -36,7 +36,7 @@ use self::service_sync::{Progress, ServiceSync};
 pub use self::shared::Counters;
 use self::shared::Shared;
 use self::statistics::Statistics;
-use crate::config::{Inherited, NodeConfig};
+use crate::config::NodeConfig;
 use crate::flow::wire::FlowMessage;
 use crate::flow::{self, Flow, ReaderState};
 use crate::health::Standing;
@@ -649,11 +649,6 @@ impl Node {
     /// The failure timeout of the ring; `None` unless it uses fast membership.
     pub fn failure_timeout(&self) -> Option<Span> {
         self.shared.ring.membership().terms().map(|terms| terms.timeout)
-    }
-
-    /// The membership promises that the next daemon inherits if this one stops at `now`.
-    pub fn promises(&self, now: Instant) -> Inherited {
-        self.shared.ring.membership().to_inherit(now)
     }
 
     /// The members that have recently stalled the ring, and the removed nodes that await readmission, as of the latest

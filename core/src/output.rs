@@ -8,6 +8,7 @@ use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
 
+use crate::config::Inherited;
 use crate::health::Report;
 use crate::observation::Observation;
 use crate::run::Run;
@@ -145,6 +146,9 @@ pub enum Output {
         /// Ring sequence number.
         seq: u64,
     },
+    /// Store these promises for the next daemon on this host, before any later frame is sent. The record must outlive a
+    /// crash of the daemon, but not a reboot.
+    StorePromises(Box<Inherited>),
     /// Store the highest expected votes so far, for the next start of the daemon.
     StoreExpectedVotes {
         /// The votes.

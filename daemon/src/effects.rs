@@ -1,6 +1,7 @@
 //! Work that the node (the protocol core, which does no I/O) has requested and the event loop has yet to do. Replies
 //! and events for clients are not queued here; they go straight to the IPC server.
 
+use evensong_core::config::Inherited;
 use evensong_core::output::{CryptoPhase, LogEvent, Reading, Recovery, RuntimeSetting, SentinelOrders, SessionStep};
 
 use crate::net::Outbox;
@@ -10,6 +11,8 @@ use crate::net::Outbox;
 pub struct Effects {
     /// A ring sequence number that must be stored before any frame in `outbox` is sent.
     pub ring_seq: Option<u64>,
+    /// The promises that must be recorded before any frame in `outbox` is sent.
+    pub promises: Option<Box<Inherited>>,
     /// The highest expected votes, to be stored on disk.
     pub expected_votes: Option<u32>,
     /// The reason for a shutdown, and the daemon's exit status.

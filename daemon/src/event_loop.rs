@@ -264,7 +264,6 @@ impl<S: Environment> EventLoop<S> {
         }
         // This input also sends the frames that announce that this node leaves the ring.
         self.input(Input::Stop);
-        self.env.store_promises(self.node.promises(self.now().core));
         self.ipc.clients.flush();
         // Only a clean exit disarms the watchdog. It stays armed if another node has killed this one.
         if let Some(watchdog) = self.watchdog.take().filter(|_| status == 0) {
@@ -641,6 +640,9 @@ impl<S: Environment> EventLoop<S> {
 fn send_outbox<S: Environment>(effects: &mut Effects, network: &mut Option<Network>, env: &mut S) {
     if let Some(seq) = effects.ring_seq.take() {
         env.store_ring_seq(seq);
+    }
+    if let Some(promises) = effects.promises.take() {
+        env.store_promises(*promises);
     }
     for step in effects.session.drain(..) {
         network.iter_mut().for_each(|network| network.net.step_session(step.clone()));

@@ -96,8 +96,6 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     let state = state_in(&config.system.state_dir);
     let previous = config.system.previous_state_dir.as_deref().map(state_in);
     (config.node.last_ring_seq, config.node.quorum.tracked_votes) = process::restore(&state, previous.as_ref());
-    let has_state = config.node.last_ring_seq > 0 || state.has_ring_seq();
-    config.node.inherited = PromiseRecord::new(dir).take(&config.node, has_state);
     let (state_dir, node) = (config.system.state_dir.clone(), config.node.node.0);
     let result = serve(config, &run_dir, signals, background, state, version);
     if let Err(error) = &result {
@@ -125,7 +123,7 @@ fn claim_pid_file(named: Option<&Path>, run_dir: &Path) -> Result<(Option<PidFil
 }
 
 fn serve(
-    config: DaemonConfig,
+    mut config: DaemonConfig,
     run_dir: &Arc<RunDir>,
     signals: SignalFd,
     background: Option<Background>,
@@ -139,7 +137,8 @@ fn serve(
     process::prepare(&config.system, config.limits.clients_max);
     let (work_dir, writer) = (config.system.state_dir.clone(), Writer::new(state, config.node.last_ring_seq));
     let lock_memory = config.system.lock_memory;
-    let promises = PromiseRecord::new(dir);
+    let (promises, inherited) = PromiseRecord::open(dir, &config.node);
+    config.node.inherited = inherited;
     let (source, run_dir) = (config.source.clone(), Arc::clone(run_dir));
     let env = Process { source, background, run_dir, work_dir, writer, promises, lock_memory };
     let backlog_max =
@@ -241,7 +240,7 @@ impl Environment for Process {
     }
 
     fn store_promises(&mut self, promises: Inherited) {
-        self.promises.leave(promises, self.writer.stored_ring_seq());
+        self.promises.store(promises);
     }
 
     fn state_dir(&self) -> PathBuf {

@@ -226,6 +226,7 @@ impl Run {
                 | Output::ClearStats(_)
                 | Output::Measure(_)
                 | Output::Recover(_)
+                | Output::StorePromises(_)
                 | Output::Sentinel(_)
                 | Output::Session(_)
                 | Output::Observed(_)

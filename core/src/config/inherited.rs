@@ -7,11 +7,16 @@ use evensong_proto::ids::NodeId;
 
 use crate::time::Span;
 
-/// The promises of a daemon that has exited. By default there are none.
+/// The promises of a daemon: each holder, with the time until its promise expires. After a boot there are none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Inherited {
-    /// The time until the last of them expires.
-    pub left: Span,
-    /// The nodes to which the promises were made. `None` means that any node may hold one.
-    pub holders: Option<Vec<NodeId>>,
+pub struct Inherited(pub Vec<(NodeId, Span)>);
+
+impl Inherited {
+    /// Stands for a holder that could be any node.
+    pub const ANYONE: NodeId = NodeId(0);
+
+    /// The promises that remain when `time` has passed.
+    pub fn after(&self, time: Span) -> Inherited {
+        Inherited(self.0.iter().filter(|(_, left)| *left > time).map(|(node, left)| (*node, *left - time)).collect())
+    }
 }

@@ -258,7 +258,15 @@ impl Membership {
     /// Handles a visit of the regular token in which this node has `sent` frames. `progress` is true if the token's aru
     /// has advanced or equals its seq.
     #[inline]
-    pub fn on_visit(&mut self, token: &mut Token, reach: Reach, progress: bool, sent: u32, env: &Env) {
+    pub fn on_visit(
+        &mut self,
+        token: &mut Token,
+        reach: Reach,
+        progress: bool,
+        sent: u32,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) {
         let Some(terms) = self.negotiation.terms else { return };
         if self.negotiation.agreement.is_some() {
             self.watch(env);
@@ -266,6 +274,7 @@ impl Membership {
         // A visit is productive in two cases. Either this node has all frames and no safe message is stuck, or the
         // rotation was not late and this node can deliver more frames than at the previous visit.
         let is_productive = self.monitor.leases.on_visit(token, reach, env);
+        self.monitor.leases.record(env.now, outputs);
         let progress = progress && is_productive;
         self.monitor.on_visit(terms, progress && self.state == State::Settled, sent, env.now);
     }

@@ -453,7 +453,7 @@ impl<M> Ring<M> {
             None => {}
         }
         let progress = self.detector.progress_at() == env.now;
-        self.membership.on_visit(&mut token, self.ordering.reach(), progress, sent, env);
+        self.membership.on_visit(&mut token, self.ordering.reach(), progress, sent, env, outputs);
         token.token_seq = token.token_seq.next();
         if self.ordering.end_visit(&mut token, env) {
             self.ordering.install(self.membership.finish_recovery(env, outputs), env);

@@ -83,10 +83,11 @@ impl Terms {
 }
 
 impl Inherited {
-    /// The worst case if the previous daemon left no record: it had this configuration and has only just exited.
+    /// The worst case if the previous daemon's record is damaged: that daemon has only just exited, and its ring may
+    /// have used the default timeout even if this node has a lower one.
     pub fn unknown(config: &NodeConfig) -> Inherited {
-        let left = config.ring_timers().failure.map_or(Span::ZERO, |failure| Terms::from(failure).promise());
-        Inherited { left, holders: None }
+        let promise = |FailureConfig { stall_limit, .. }| Terms { timeout: stall_limit, stall_limit }.promise();
+        Inherited(Vec::from_iter(config.ring_timers().failure.map(|failure| (Inherited::ANYONE, promise(failure)))))
     }
 }
 

@@ -91,6 +91,7 @@ impl Outputs {
                 Output::Health(report) => self.report = Some(report),
                 Output::Log(event) => effects.log.push(*event),
                 Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
+                Output::StorePromises(promises) => effects.promises = Some(promises),
                 Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),
                 Output::Shutdown { reason, status } => effects.shutdown = Some((reason, status)),
                 Output::Reload => effects.reload = true,

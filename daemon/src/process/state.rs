@@ -57,11 +57,6 @@ impl State {
         }
     }
 
-    /// Whether the file for the ring sequence number exists, whatever it contains.
-    pub fn has_ring_seq(&self) -> bool {
-        self.ring.symlink_metadata().is_ok()
-    }
-
     /// Stores a ring sequence number. On failure it logs an error and returns false; the ring continues.
     pub fn store_ring_seq(&self, seq: u64) -> bool {
         self.store(&self.ring, &seq.to_ne_bytes(), "after a restart ring ids may repeat")

@@ -100,11 +100,6 @@ impl Writer {
         false
     }
 
-    /// The ring sequence number that this writer last stored on disk, or 0 before its first write.
-    pub fn stored_ring_seq(&self) -> u64 {
-        self.shared.queue().stored
-    }
-
     /// Stores the highest expected votes in the background.
     pub fn store_expected_votes(&mut self, votes: u32) {
         self.submit(|queue| queue.votes = Some(votes));

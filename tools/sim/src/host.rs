@@ -121,8 +121,7 @@ pub struct Host {
     pub ended_at: Option<u64>,
     /// When the host last lost power under a running daemon.
     pub lost_power_at: Option<u64>,
-    /// What a cleanly stopped daemon saved for its successor: the host's clock reading at the stop, and the daemon's
-    /// promises not to remove other nodes yet.
+    /// The record of promises in the run directory, and the host's clock reading when it was stored.
     pub saved_promises: Option<(Instant, Inherited)>,
     /// The time that its daemon needs per received frame, in nanoseconds.
     pub slow: u64,

@@ -4,7 +4,7 @@
 //! the daemon alone, or the whole host with the sentinel.
 
 use evensong_contract::Transport;
-use evensong_core::config::{Inherited, NodeConfig};
+use evensong_core::config::Inherited;
 use evensong_core::input::Input;
 use evensong_core::ring::number;
 
@@ -43,7 +43,7 @@ impl World {
             self.lists[at] = self.listed.clone();
         }
         let mut config = self.config_of(at);
-        config.inherited = self.inheritance(at, &config);
+        config.inherited = self.inheritance(at);
         let knet = self.open_knet(at, config.seed);
         let (first_seq, rule_off) = (self.options.start(), self.options.rule_off);
         let slow_delivery = self.options.slow_delivery.filter(|_| at.is_multiple_of(2));
@@ -78,15 +78,10 @@ impl World {
     }
 
     /// The promises that a starting daemon inherits from the previous daemon on its host. A promise binds a node not to
-    /// be quorate without a peer for a certain time. A daemon saves its promises only if it stops cleanly. If none were
-    /// saved, they count as unknown, unless the host has no stored ring sequence number: then the daemon inherits none.
-    fn inheritance(&mut self, at: usize, config: &NodeConfig) -> Inherited {
-        let now = self.local(at);
-        match self.hosts[at].saved_promises.take() {
-            Some((ended, record)) => Inherited { left: record.left - now.since(ended), ..record },
-            None if config.last_ring_seq == 0 => Inherited::default(),
-            None => Inherited::unknown(config),
-        }
+    /// be quorate without a peer for a certain time.
+    fn inheritance(&self, at: usize) -> Inherited {
+        let saved = self.hosts[at].saved_promises.as_ref();
+        saved.map(|(stored, promises)| promises.after(self.local(at).since(*stored))).unwrap_or_default()
     }
 
     fn open_knet(&mut self, at: usize, nonce: u64) -> Option<Endpoint> {
@@ -115,10 +110,11 @@ impl World {
         self.kill(at)
     }
 
-    /// Kills a daemon and its sentinel. Returns false if the host has no daemon.
+    /// Kills a daemon and its sentinel, and empties the run directory. Returns false if the host has no daemon.
     pub fn power_off(&mut self, at: usize) -> bool {
         if self.hosts[at].daemon.is_some() {
             self.hosts[at].lost_power_at = Some(self.now);
+            self.hosts[at].saved_promises = None;
         }
         self.kill(at)
     }
@@ -140,8 +136,6 @@ impl World {
         self.note(&format!("node {} stops", self.hosts[at].id.0));
         self.feed(at, Input::Stop);
         if self.hosts[at].daemon.is_some() {
-            let (now, host) = (self.local(at), &mut self.hosts[at]);
-            host.saved_promises = host.daemon.as_ref().map(|daemon| (now, daemon.node.promises(now)));
             Sentinel::on_exit(self, at);
             self.end(at);
         }

@@ -738,6 +738,10 @@ impl World {
                 }
                 Ok(())
             }
+            Output::StorePromises(promises) => {
+                host.saved_promises = Some((Instant(host.clock.local(self.now)), *promises));
+                Ok(())
+            }
             Output::StoreExpectedVotes { votes } => {
                 host.votes = votes;
                 Ok(())

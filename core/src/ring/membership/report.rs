@@ -6,7 +6,6 @@ use evensong_proto::ids::NodeId;
 
 use super::totem::state::State;
 use super::Membership;
-use crate::config::Inherited;
 use crate::health::{Disruptions, Fault, Standing};
 use crate::ring::terms::Terms;
 use crate::stats::RingCounters;
@@ -22,11 +21,6 @@ impl Membership {
     #[inline]
     pub fn suspends_quorum(&self) -> bool {
         self.monitor.leases.suspends_quorum()
-    }
-
-    /// The promises that the next daemon inherits if this one stops at `now`.
-    pub fn to_inherit(&self, now: Instant) -> Inherited {
-        self.monitor.leases.to_inherit(now)
     }
 
     /// Whether the ring is leased and has at least two other members, which are a majority without this node.

@@ -277,6 +277,7 @@ impl Membership {
         // A padded status must test the path that data takes, so it is multicast if data is. Other receivers ignore it,
         // because it is not addressed to them.
         let is_multicast = flags & flag::PADDED != 0 && env.data_path == DataPath::Multicast;
+        self.monitor.leases.record(now, call.outputs);
         send(call.outputs, if is_multicast { ALL } else { to }, Bytes::from(frame));
     }
 

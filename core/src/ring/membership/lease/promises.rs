@@ -18,7 +18,7 @@
 //! The ring then forms early, but withholds quorum until the remaining promises expire. The ring is said to
 //! [owe](Permit::owed) that time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use evensong_proto::ids::NodeId;
 
@@ -26,6 +26,10 @@ use crate::config::Inherited;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
+
+/// The record for the next daemon overstates each promise by this much, so that it is not rewritten for every renewal.
+/// With the guard time, this fits into the 0.5 s by which a wait for promises may exceed the failure timeout.
+const RECORD_AHEAD: Span = Span::from_millis(200);
 
 /// The permission to adopt a ring.
 #[derive(Debug)]
@@ -70,8 +74,12 @@ pub struct Promises {
     /// The promises that this node has made, as a candidate, to members of rings that it may join. They are not
     /// released early; once both nodes are on one ring, they become ordinary promises.
     as_candidate: BTreeMap<NodeId, Instant>,
-    /// The expiry of the promises of the previous daemon on this machine, and their holders if those are known.
-    inherited: (Instant, Option<Vec<NodeId>>),
+    /// The expiry of the promises of the previous daemon on this machine, by holder.
+    inherited: BTreeMap<NodeId, Instant>,
+    /// The expiries in the record for the next daemon, and how far that covers `by_token`.
+    recorded: (BTreeMap<NodeId, Instant>, Instant),
+    /// Whether that record is out of date.
+    needs_record: bool,
     /// The permit of the last adopted ring, if it could be quorate. No promise is made to a node outside that ring,
     /// because the ring would break it.
     adopted: Option<Permit>,
@@ -80,7 +88,7 @@ pub struct Promises {
 impl Promises {
     /// Takes over the promises of the daemon that ran here before.
     pub fn inherit(&mut self, inherited: Inherited, now: Instant) {
-        self.inherited = (now + inherited.left, inherited.holders);
+        self.inherited = inherited.0.into_iter().map(|(node, left)| (node, now + left)).collect();
     }
 
     /// Called when this node has installed a ring that need not withhold quorum; a ring with corosync never has to. If
@@ -88,21 +96,29 @@ impl Promises {
     /// nothing, and are dropped.
     pub fn settle(&mut self) {
         if let Some(Permit { members, .. }) = &self.adopted {
-            self.inherited = Default::default();
+            self.needs_record |= !self.recorded.0.is_empty();
+            self.inherited.clear();
             self.made.retain(|node, _| members.binary_search(node).is_ok());
         }
     }
 
-    /// The promises that the next daemon inherits if this one stops at `now`.
-    pub fn to_inherit(&self, now: Instant) -> Inherited {
-        let valid = || self.ends().filter(|(_, end)| *end > now);
-        let (inherited_until, inherited_holders) = self.inherited.clone();
-        let earlier = if inherited_until > now { inherited_holders } else { Some(Vec::new()) };
-        let holders = earlier.map(|earlier| earlier.into_iter().chain(valid().map(|(node, _)| node)));
-        Inherited {
-            left: valid().map(|(_, end)| end).fold(inherited_until, Instant::max).since(now),
-            holders: holders.map(|holders| Vec::from_iter(BTreeSet::from_iter(holders))),
+    /// Returns a new record for the next daemon, if the last one is out of date.
+    #[inline]
+    pub fn take_record(&mut self, now: Instant) -> Option<Inherited> {
+        std::mem::take(&mut self.needs_record).then(|| self.record(now))
+    }
+
+    #[cold]
+    fn record(&mut self, now: Instant) -> Inherited {
+        let mut ends = self.inherited.clone();
+        for (node, end) in self.ends() {
+            let recorded = ends.entry(node).or_default();
+            *recorded = (end + RECORD_AHEAD).max(*recorded);
         }
+        let valid = ends.iter().filter(|(_, end)| **end > now);
+        let record = Inherited(valid.map(|(node, end)| (*node, end.since(now))).collect());
+        self.recorded = (ends, self.by_token + RECORD_AHEAD);
+        record
     }
 
     /// Makes token visits renew the promises to these `peers`, and to no other nodes.
@@ -114,7 +130,7 @@ impl Promises {
     ) {
         Vec::from_iter(self.made.keys().copied()).into_iter().for_each(|node| self.stop_renewing(node));
         self.made.retain(|_, promise| promise.until > now);
-        self.by_token = Instant(0);
+        (self.by_token, self.recorded.1) = Default::default();
         for (node, incarnation) in peers {
             assert!(self.may_promise(node), "a ring must be adopted before its token makes promises");
             let until = self.made.get(&node).map_or(now, |promise| promise.until);
@@ -127,6 +143,7 @@ impl Promises {
     #[inline]
     pub fn on_token(&mut self, until: Instant) {
         self.by_token = self.by_token.max(until);
+        self.needs_record |= until > self.recorded.1;
     }
 
     /// Makes a promise to one node. A promise is never shortened, and none is made that the adopted ring would break.
@@ -134,6 +151,7 @@ impl Promises {
         if !self.may_promise(node) {
             return;
         }
+        self.needs_record |= Some(&until) > self.recorded.0.get(&node);
         let promise = self.made.entry(node).or_insert(Promise { until, incarnation, ring_seq, follows_token: false });
         *promise = Promise { until: promise.until.max(until), incarnation, ring_seq, ..*promise };
     }
@@ -141,6 +159,7 @@ impl Promises {
     /// Makes a promise to `host`, a member of a ring that this node wants to join.
     pub fn promise_as_candidate(&mut self, host: NodeId, until: Instant, now: Instant) {
         if self.may_promise(host) {
+            self.needs_record |= Some(&until) > self.recorded.0.get(&host);
             self.as_candidate.retain(|_, until| *until > now);
             self.as_candidate.entry(host).and_modify(|end| *end = until.max(*end)).or_insert(until);
         }
@@ -181,7 +200,9 @@ impl Promises {
     /// whether there was such a promise.
     pub fn release(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64) -> bool {
         let fits = |promise: &Promise| promise.incarnation == incarnation && promise.ring_seq < ring_seq;
-        self.made.get(&node).is_some_and(fits) && self.made.remove(&node).is_some()
+        let is_dropped = self.made.get(&node).is_some_and(fits) && self.made.remove(&node).is_some();
+        self.needs_record |= is_dropped;
+        is_dropped
     }
 
     /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`, whether or not that ring uses
@@ -189,6 +210,7 @@ impl Promises {
     /// drops nothing.
     pub fn on_leave(&mut self, node: NodeId, ring_seq: u64) {
         self.made.retain(|holder, promise| *holder != node || promise.ring_seq > ring_seq);
+        self.needs_record |= self.recorded.0.contains_key(&node);
     }
 
     /// The expiry of the promise to this incarnation of a node.
@@ -226,11 +248,8 @@ impl Promises {
 
     /// Until when the previous daemon's promises keep a ring of these `members` from being quorate.
     fn inherited_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
-        let (until, holders) = &self.inherited;
-        let lacks_holder = |holders: &Vec<NodeId>| holders.iter().any(|node| members.binary_search(node).is_err());
-        Some(*until)
-            .filter(|_| holders.as_ref().is_none_or(lacks_holder) && rule.may_be_relied_on(members))
-            .unwrap_or_default()
+        let absent = self.inherited.iter().filter(|(node, _)| members.binary_search(node).is_err());
+        absent.map(|(_, until)| *until).max().filter(|_| rule.may_be_relied_on(members)).unwrap_or_default()
     }
 
     /// Permits a ring of these sorted `members`, or returns the time from which it will be permitted.
@@ -359,14 +378,29 @@ mod tests {
     }
 
     #[test]
+    fn the_record_is_renewed_before_any_promise_outlasts_it() {
+        let mut promises = after_visit();
+        let left = |promises: &mut Promises| {
+            Some(Vec::from_iter(promises.take_record(at(0))?.0.iter().map(|(_, left)| left.as_millis())))
+        };
+        assert_eq!(left(&mut promises), Some(vec![8200, 8200]));
+        promises.on_token(at(8) + RECORD_AHEAD);
+        assert_eq!(left(&mut promises), None);
+        promises.make(NodeId(3), RUN, 8, at(9));
+        assert_eq!(left(&mut promises), Some(vec![8400, 9200]));
+        promises.promise_as_candidate(NodeId(4), at(1), at(0));
+        assert_eq!(left(&mut promises), Some(vec![8400, 9200, 1200]));
+    }
+
+    #[test]
     fn a_successor_owes_the_promises_to_absent_nodes_and_hands_them_on() {
         let mut promises = Promises::default();
         let mut predecessor = after_visit();
         predecessor.release(NodeId(2), RUN, u64::MAX);
-        promises.inherit(predecessor.to_inherit(at(2)), at(100));
+        promises.inherit(predecessor.record(at(2)).after(RECORD_AHEAD), at(100));
         assert_eq!([[1, 2], [1, 3]].map(|ring| ask(&promises, &ring, 101)), [Ok(at(5)), Ok(at(0))]);
-        assert_eq!(promises.to_inherit(at(101)), Inherited { left: Span::from_millis(5000), holders: Some(ids(&[3])) });
-        promises.inherit(Inherited { left: Span::from_millis(8000), holders: None }, at(100));
+        assert_eq!(promises.record(at(101)), Inherited(vec![(NodeId(3), Span::from_millis(5000))]));
+        promises.inherit(Inherited(vec![(Inherited::ANYONE, Span::from_millis(8000))]), at(100));
         assert_eq!([&[1, 3][..], &[1, 2, 3]].map(|ring| ask(&promises, ring, 101)), [Ok(at(7)), Ok(at(0))]);
     }
 }

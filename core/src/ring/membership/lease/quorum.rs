@@ -5,6 +5,8 @@ use evensong_proto::ids::NodeId;
 
 use super::{Leases, Permit};
 use crate::config::Inherited;
+use crate::output::Output;
+use crate::ring::env::Outputs;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
@@ -16,9 +18,12 @@ impl Leases {
         self.promises.inherit(inherited, now);
     }
 
-    /// The promises that the next daemon inherits if this one stops at `now`.
-    pub fn to_inherit(&self, now: Instant) -> Inherited {
-        self.promises.to_inherit(now)
+    /// Updates the record for the next daemon. This must precede every frame that makes a promise.
+    #[inline]
+    pub fn record(&mut self, now: Instant, outputs: &mut Outputs) {
+        if let Some(promises) = self.promises.take_record(now) {
+            outputs.push_back(Output::StorePromises(Box::new(promises)));
+        }
     }
 
     /// Permits a ring of these sorted `members`, or returns the time from which it will be permitted.
