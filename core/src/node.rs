@@ -53,6 +53,7 @@ use crate::service::{capability, cpg, evs, registry, Message};
 use crate::stats::{self, RingCounters, Stats};
 use crate::submit::{Admission, Burst, Decision, Source, Submission, Wait};
 use crate::time::{Instant, Span};
+use crate::wire::service::Incoming;
 use crate::wire::sync::SyncMessage;
 
 /// One node of a cluster.
@@ -328,6 +329,10 @@ impl Node {
             self.shared.ring.membership_mut().set_sync_wait(wait);
         }
         self.shared.ring.tick(self.shared.now, &mut self.shared.outputs);
+        if self.shared.ring.membership_mut().take_withholding_due(self.shared.config.node) {
+            self.control
+                .call(&mut self.shared, |registry, context| registry.instance::<Votequorum>().end_withholding(context));
+        }
         self.sync.tick(&mut self.shared);
         self.control.tick(&mut self.shared);
         for key in self.control.registry.cmap_mut().take_due() {
@@ -420,7 +425,10 @@ impl Node {
                 Some(Event::Local { origin, message }) => {
                     self.shared.traffic.received(traffic::route_of(&message));
                     match message {
-                        Message::Control(message) => self.control.deliver_own(&message, &mut self.shared),
+                        Message::Control(message) => {
+                            self.control.deliver_own(&message, &mut self.shared);
+                            message.as_incoming().inspect(|incoming| self.follow_votes(incoming));
+                        }
                         message => self.multicast.deliver(origin, message, &mut self.shared),
                     }
                 }
@@ -475,10 +483,25 @@ impl Node {
             }
             _ => self.control.deliver(origin, &incoming, shared)?,
         }
-        if incoming.service == votequorum::wire::SERVICE && !self.shared.ring.is_synchronizing() {
+        self.follow_votes(&incoming);
+        Ok(())
+    }
+
+    /// Tells the membership protocol what a delivered message of votequorum has changed.
+    fn follow_votes(&mut self, incoming: &Incoming<'_>) {
+        use votequorum::wire::{Message, SERVICE};
+        if incoming.service != SERVICE {
+            return;
+        }
+        if let Ok(Some(Message::EndWithholding { ring, .. })) =
+            Message::decode(incoming.function, incoming.bytes, incoming.order)
+        {
+            self.shared.ring.membership_mut().end_withholding(ring);
+            self.follow_suspension();
+        }
+        if !self.shared.ring.is_synchronizing() {
             self.update_quorum_rule();
         }
-        Ok(())
     }
 
     fn on_config(&mut self, change: &Arc<TotemConfchg>) {

@@ -49,7 +49,7 @@ proptest! {
 fn only_a_complete_lease_offer_is_accepted() {
     for extends_quorum in [0, 1, 0xff] {
         let times = [8000_u32, 8000, 0].map(u32::to_le_bytes).concat();
-        let offer = [b"evl2".as_slice(), &times, &[extends_quorum], &[7; 8]].concat();
+        let offer = [b"evl3".as_slice(), &times, &[extends_quorum], &[7; 8]].concat();
         for length in 0..=offer.len() {
             assert_eq!(status_frame::run(&offer[..length]), length == offer.len(), "{length} bytes");
         }

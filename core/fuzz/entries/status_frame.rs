@@ -14,7 +14,7 @@ use evensong_proto::ids::{NodeId, RingId};
 /// The offset, in a status frame, of the byte that gives the kind of the frame's body.
 const PREFIX: usize = 29;
 /// The tag with which a lease offer begins, and the size of an offer for two members.
-const OFFER_TAG: &[u8] = b"evl2";
+const OFFER_TAG: &[u8] = b"evl3";
 const OFFER_SIZE: usize = 25;
 
 fn is_truncated_offer(data: &[u8]) -> bool {

@@ -250,6 +250,21 @@ impl Membership {
         self.peers.is_strict = self.admission.is_protected && !self.rule.lacks_quorum();
     }
 
+    /// Returns true once when this node, as the representative, must announce that the ring has withheld quorum for
+    /// long enough. The timers of the members differ, and a client must not get a message that another has sent with
+    /// quorum before it has quorum itself.
+    #[inline]
+    pub fn take_withholding_due(&mut self, me: NodeId) -> bool {
+        self.monitor.leases.take_withholding_due() && self.installed.rep == me
+    }
+
+    /// Such an announcement was delivered. `ring` has the low bits of its ring's sequence number.
+    pub fn end_withholding(&mut self, ring: u32) {
+        if self.installed.seq as u32 == ring {
+            self.monitor.leases.end_withholding(self.is_operational());
+        }
+    }
+
     /// Records what the service synchronization is waiting for.
     pub fn set_sync_wait(&mut self, wait: SyncWait) {
         self.monitor.sync = wait;

@@ -10,7 +10,7 @@
 //! | 37 | 4 | number n of members, 1 to 384 |
 //! | 41 | 4n | the members, ascending |
 //! | 41+4n | 24n | their entries: previous ring id 12, aru 4, high delivered 4, received flag 4 |
-//! | 41+28n | 17+4n | optional [`LeaseOffer`]: `evl2`, three durations in ms, a flag byte, the incarnations |
+//! | 41+28n | 17+4n | optional [`LeaseOffer`]: `evl3`, three durations in ms, a flag byte, the incarnations |
 //!
 //! The offer is an evensong extension that negotiates fast membership (see `ring::membership`). The decoder ignores
 //! unknown bytes after the entries, but a truncated offer is an error: a member that ignored it would wrongly fall back
@@ -41,7 +41,7 @@ use crate::seq::Seq;
 pub const FAILURE_TIMEOUT_MS: RangeInclusive<u32> = 500..=3_600_000;
 const COMPACT: u8 = 1;
 const COMPACT_WITH_OFFER: u8 = 2;
-const LEASE_MAGIC: [u8; 4] = *b"evl2";
+const LEASE_MAGIC: [u8; 4] = *b"evl3";
 
 /// Size of a commit token without members.
 pub const COMMIT: usize = 41;

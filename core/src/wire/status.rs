@@ -6,16 +6,16 @@
 //!
 //! Status and sentinel frames are hold cancel frames whose ring id is all zeros. No such ring exists, so corosync and
 //! earlier evensong releases ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect.
-//! In evensong 0.3.0, the tags `MAGIC` and `MARK_MAGIC` end in 1 instead of 2. Daemons of that release and of this one
-//! therefore treat each other as daemons without fast membership.
+//! The tags `MAGIC` and `MARK_MAGIC` end in 1 in evensong 0.3.0, and in 2 in 0.4.0. Daemons with different tags treat
+//! each other as daemons without fast membership.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
 
 use super::frame::{read_nodes, read_ring, write_nodes, write_ring, FrameHeader, FrameType, HOLD_CANCEL};
 
-const MAGIC: [u8; 4] = *b"evs2";
-const MARK_MAGIC: [u8; 4] = *b"evm2";
+const MAGIC: [u8; 4] = *b"evs3";
+const MARK_MAGIC: [u8; 4] = *b"evm3";
 const TYPE_AT: usize = 3;
 
 /// Bits of [`Status::flags`] and [`Mark::flags`].

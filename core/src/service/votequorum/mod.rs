@@ -138,6 +138,11 @@ impl Votequorum {
         }
     }
 
+    /// Tells all members that their promises to absent nodes have expired.
+    pub fn end_withholding(&self, context: &mut Context<'_>) {
+        self.state.end_withholding(context);
+    }
+
     /// The votes and the quorum device of a node, which need not be a member. Id 0 means the local node. Returns `None`
     /// if the node is unknown, or if votequorum is not the quorum provider.
     pub fn info(&self, node: NodeId) -> Option<Info> {
@@ -186,7 +191,7 @@ impl Votequorum {
                 }
                 return on_extra_info(state, node, info, context);
             }
-            Message::ExtraInfo { .. } => return,
+            Message::ExtraInfo { .. } | Message::EndWithholding { .. } => return,
             Message::Device { registered: true, ref name } => return state.on_device_registered(origin, name, context),
             Message::Device { registered: false, .. } => {
                 return state.device.on_unregistered(state.nodes.any_member(flag::DEVICE));

@@ -169,6 +169,10 @@ fn set_expected(state: &mut LocalState, votes: u32, context: &mut Context<'_>) -
     }
     state.nodes.expect(votes);
     send(context, Message::Expect { node: context.config.node, votes });
+    // An operator who lowers the expected votes vouches that the absent nodes are off.
+    if votes < present.expected {
+        state.end_withholding(context);
+    }
     Ok(())
 }
 

@@ -241,6 +241,13 @@ impl LocalState {
         }
     }
 
+    /// Tells all members that the ring need not withhold quorum any longer, if it does.
+    pub fn end_withholding(&self, context: &mut Context<'_>) {
+        if self.suspension == Suspension::Active {
+            send(context, Message::EndWithholding { node: context.config.node, ring: self.view.ring.seq as u32 });
+        }
+    }
+
     /// The verdict that is reported to clients.
     pub fn shows_quorum(&self) -> bool {
         self.quorate && self.suspension == Suspension::None

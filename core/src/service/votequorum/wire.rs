@@ -9,6 +9,8 @@
 //! | 3 device renamed | 528 | 16 old name, 255 bytes; 271 new name, 255 bytes |
 //! | 4 extra info | 24 + n | 16 node u32; 20 length n u32; 24 n bytes. corosync 3.1 discards it with a warning. |
 //!
+//! Kind 4 of a reconfigure message is an extension of fast membership: see [`Message::EndWithholding`].
+//!
 //! A name ends with a NUL, and the bytes after it are undefined.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
@@ -63,6 +65,14 @@ pub enum Message {
         /// The sender.
         node: NodeId,
     },
+    /// The ring no longer withholds quorum for promises to absent nodes. As a message, that takes effect at the same
+    /// point of the message order on all members.
+    EndWithholding {
+        /// The sender.
+        node: NodeId,
+        /// The low bits of the ring's sequence number.
+        ring: u32,
+    },
     /// A quorum device was registered or unregistered.
     Device {
         /// True for a registration.
@@ -109,6 +119,7 @@ impl Message {
             Message::Expect { node, votes } => change(out, 1, *node, *votes),
             Message::Votes { node, votes } => change(out, 2, *node, *votes),
             Message::CancelWait { node } => change(out, 3, *node, 0),
+            Message::EndWithholding { node, ring } => change(out, 4, *node, *ring),
             Message::Device { registered, name } => {
                 begin(out, SERVICE, 2, DEVICE);
                 let mut writer = Writer::new(out, Order::NATIVE);
@@ -154,6 +165,7 @@ impl Message {
                     1 => Message::Expect { node, votes },
                     2 => Message::Votes { node, votes },
                     3 => Message::CancelWait { node },
+                    4 => Message::EndWithholding { node, ring: votes },
                     _ => return Ok(None),
                 }
             }

@@ -98,9 +98,28 @@ impl Leases {
         self.suspension.expire(due)
     }
 
+    /// Until when the installed ring withholds quorum, if it does.
+    pub fn withholds_until(&self) -> Option<Instant> {
+        self.suspension.owed_until()
+    }
+
+    /// Returns true once when that time has come.
+    #[inline]
+    pub fn take_withholding_due(&mut self) -> bool {
+        self.suspension.take_due()
+    }
+
+    /// A member has announced that the promises to absent nodes have expired, or that an operator has overridden them.
+    pub fn end_withholding(&mut self, is_current_ring: bool) {
+        if is_current_ring && self.withholds_until().is_some() {
+            self.promises.settle();
+        }
+        self.suspension.end_withholding();
+    }
+
     /// Asserts the safety rule, when the installed ring reports quorum.
     pub fn assert_may_be_quorate(&self, now: Instant) {
-        assert!(!self.suspension.is_owing(), "quorum must wait for the promises of all members");
+        assert!(self.withholds_until().is_none(), "quorum must wait for the promises of all members");
         assert!(!self.promises.is_broken_by_quorum(now), "quorum must not break a promise");
     }
 }

@@ -14,9 +14,10 @@ pub struct Suspension {
     stepped_down: bool,
     /// The time until which quorum on the installed ring would break a promise.
     owed_until: Option<Instant>,
-    /// Clears `owed_until` at that time. The timer starts only once the ring has synchronized, so that all members
-    /// report the same initial quorum state.
+    /// Expires at that time. It starts only once the ring has synchronized.
     timer: Timer,
+    /// Whether it has expired, and the members have yet to be told.
+    is_due: bool,
 }
 
 impl Suspension {
@@ -25,8 +26,8 @@ impl Suspension {
         self.stepped_down || self.owed_until.is_some()
     }
 
-    pub fn is_owing(&self) -> bool {
-        self.owed_until.is_some()
+    pub fn owed_until(&self) -> Option<Instant> {
+        self.owed_until
     }
 
     pub fn step_down(&mut self) {
@@ -56,10 +57,19 @@ impl Suspension {
         self.timer
     }
 
-    /// Ends the withholding of quorum if its timer expires at `due`, and returns whether it did.
+    /// Returns true if the timer expires at `due`.
     pub fn expire(&mut self, due: Instant) -> bool {
         let expired = self.timer.expire(due);
-        self.owed_until = self.owed_until.filter(|_| !expired);
+        self.is_due |= expired;
         expired
+    }
+
+    #[inline]
+    pub fn take_due(&mut self) -> bool {
+        std::mem::take(&mut self.is_due)
+    }
+
+    pub fn end_withholding(&mut self) {
+        *self = Suspension { stepped_down: self.stepped_down, ..Suspension::default() };
     }
 }
