@@ -103,6 +103,11 @@ impl QuorumRule {
         QuorumRule { tie_holders: self.tie_holders.as_ref().map(|_| Vec::new()), ..self.clone() }
     }
 
+    /// Whether a quorum provider tells this node's clients that it is quorate.
+    pub(crate) fn has_quorum(&self) -> bool {
+        self.quorate_members.as_ref().is_some_and(|ring| !ring.is_empty())
+    }
+
     /// Whether a quorum provider tells this node's clients that it is not quorate.
     pub(crate) fn lacks_quorum(&self) -> bool {
         self.quorate_members.as_ref().is_some_and(Vec::is_empty)

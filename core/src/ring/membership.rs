@@ -192,9 +192,15 @@ impl Membership {
         std::cmp::max_by_key(self.monitor.leases.ring, self.installed, |ring| ring.seq)
     }
 
-    /// Returns true if `node` is in the lease table. Both active and rejected members count.
+    /// Whether `node` is an active or rejected member of the watched ring. Once its daemon has ended or is on another
+    /// ring, the node is foreign.
     fn watches(&self, node: NodeId) -> bool {
-        self.monitor.leases.get(node).is_some()
+        self.monitor.leases.get(node).is_some_and(|member| !member.released)
+    }
+
+    /// Whether `node` is a member of the installed ring, and is not known to have ended or to be on another ring.
+    fn shares_ring(&self, node: NodeId) -> bool {
+        self.members.binary_search(&node).is_ok() && self.monitor.leases.get(node).is_none_or(|member| !member.released)
     }
 
     pub fn start(&mut self, call: &mut Call<'_>) -> Option<Transition> {
@@ -375,7 +381,7 @@ impl Membership {
     }
 
     fn on_lease_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Demand> {
-        self.notice_pause(call.env.now);
+        self.notice_pause(call.env);
         if self.monitor.pacer.expire(due) {
             self.check_members(call)
         } else if self.permit.expire(due) {
@@ -392,8 +398,9 @@ impl Membership {
         }
     }
 
-    fn notice_pause(&mut self, now: Instant) {
-        self.monitor.notice_pause(&self.peers, now);
+    fn notice_pause(&mut self, env: &Env) {
+        let now = env.now;
+        self.monitor.notice_pause(&self.peers, &self.rule, env);
         // A pause of this node must not count as a gap in its contact with candidates. Otherwise a member that pauses
         // often would keep every candidate out.
         if let Some(pause) = self.admission.timer.deadline().map(|due| now.since(due)).filter(|it| *it > PERIOD / 4) {

@@ -48,6 +48,12 @@ impl Terms {
         (self.timeout / 25).min(TICK_MAX) * count
     }
 
+    /// The part of the failure timeout that corresponds to `consensus`. By default `consensus` is 1.2 times `token`,
+    /// and the failure timeout is their sum.
+    pub fn round(self) -> Span {
+        self.timeout * 6 / 11
+    }
+
     /// The longest hold of an idle token.
     pub fn hold(self) -> Span {
         self.ticks(2).min(HOLD_MIN).max(self.ticks(1))

@@ -15,6 +15,7 @@
 
 pub mod candidacy;
 mod merging;
+mod reprieve;
 mod selection;
 
 use evensong_proto::ids::NodeId;
@@ -44,6 +45,8 @@ pub struct Admission {
     pub is_protected: bool,
     /// Whether this node was a guest of the last merge that began since its ring was installed.
     pub is_guest: bool,
+    /// Whether another member has proposed the next ring without a `reprieve`, so that this node cannot grant one.
+    is_overruled: bool,
     /// Whether this daemon has been on a ring with other nodes.
     has_merged: bool,
     /// The `config_version` that a foreign ring with a majority has reported, if it is higher than this daemon's own.
@@ -68,5 +71,6 @@ impl Admission {
 
     pub fn on_install(&mut self, members: &[NodeId]) {
         (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
+        self.is_overruled = false;
     }
 }

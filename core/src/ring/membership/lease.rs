@@ -112,8 +112,10 @@ impl Leases {
         self.promises.follow_token(peers, agreement.ring.seq, now);
         let mut old = std::mem::take(&mut self.members);
         for (node, incarnation) in agreement.members.into_iter().filter(|(node, _)| *node != me) {
-            let kept = old.remove(&node).filter(|member| member.incarnation == incarnation);
-            let (since, lease_until) = kept.map_or((now, Instant(0)), |member| (member.since, member.lease_until));
+            let before = old.remove(&node);
+            // A restarted daemon keeps the promises of its predecessor.
+            let lease_until = before.as_ref().map_or(Instant(0), |member| member.lease_until);
+            let since = before.filter(|it| it.incarnation == incarnation && !it.released).map_or(now, |it| it.since);
             let responses = Responses::new(now);
             self.members.insert(node, Member { incarnation, since, lease_until, responses, ..Member::default() });
         }
@@ -371,8 +373,8 @@ impl Leases {
             self.promises.release(node, member.incarnation, u64::MAX);
         }
         let was_active = member.rejected.is_none();
-        // A known exit replaces any earlier suspicion as the cause.
-        if was_active || matches!(cause, Cause::Ended | Cause::Left) {
+        // A known exit replaces any earlier suspicion as the cause. The sentinel also reports a daemon that has left.
+        if was_active || matches!(cause, Cause::Ended | Cause::Left) && member.rejected != Some(Cause::Left) {
             member.rejected = Some(cause);
         }
         self.check_member(node);

@@ -109,6 +109,10 @@ pub struct Monitor {
     /// This is `Some` if members were rejected since the last call of [`Monitor::take_rejections`]. It is `Some(true)`
     /// if the other members may not know the reason.
     news: Option<bool>,
+    /// When this node resumed from a pause that outlasted the members' promises.
+    resumed: Option<Instant>,
+    /// When this node learned of its removal although it had noticed no long stall. Its clock has then stood still.
+    surprised: Option<Instant>,
 }
 
 impl Monitor {
@@ -126,6 +130,7 @@ impl Monitor {
         self.pacer.check_at(self.quiet_until(terms));
         if now < self.quiet_until(terms) {
             self.pacer.end_grace();
+            (self.resumed, self.surprised) = (None, None);
         }
         // If this node's link slows down, its statuses queue up behind its data. The members can then renew their
         // promises only by echoing a timestamp that left earlier. So if the failure timeout is set below its default, a
@@ -161,6 +166,10 @@ impl Monitor {
         if !self.leases.reject(node, cause) {
             return;
         }
+        let is_sudden = self.leases.terms.is_some_and(|terms| now.since(self.stalls.progress()) < terms.timeout / 4);
+        if is_sudden && matches!(cause, Cause::MovedOn | Cause::RejectsThisNode) {
+            self.surprised = Some(now);
+        }
         self.stalls.restart_wait(now);
         outputs.extend(cause.observation(node).map(Into::into));
         self.news = Some(self.news.unwrap_or(false) || !matches!(cause, Cause::Ended | Cause::Left));
@@ -182,8 +191,16 @@ impl Monitor {
         self.news.take()
     }
 
+    pub fn resumed(&self) -> Option<Instant> {
+        self.resumed
+    }
+
+    pub fn surprised(&self) -> Option<Instant> {
+        self.surprised
+    }
+
     /// Gives the members time to answer if this node has not run for a while.
-    pub fn notice_pause(&mut self, peers: &Peers, now: Instant) {
+    pub fn notice_pause(&mut self, peers: &Peers, rule: &QuorumRule, &Env { me, now, .. }: &Env) {
         let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };
         let round_trip =
             self.leases.all().map(|(node, _)| peers[node].contact.round_trip.latest()).min().unwrap_or_default();
@@ -192,7 +209,17 @@ impl Monitor {
         self.leases.update();
         let lapsed = self.leases.all().map(|(_, member)| now.since(self.leases.lapses_at(member, terms))).min();
         let reading = (lapsed.unwrap_or_default() / READING_SPEEDUP).min(READING_MAX);
-        self.pacer.resume(terms.margin() + round_trip.min(terms.margin()) * 2 + reading, now);
+        let mut grace = terms.margin() + round_trip.min(terms.margin()) * 2 + reading;
+        if self.leases.all().all(|(_, member)| self.leases.lapses_at(member, terms) <= now + terms.margin()) {
+            self.resumed = Some(now);
+            // A node that could be quorate alone has no quorum to give up, and so can wait as long as corosync.
+            grace = if rule.could_be_quorate(&[me]) && self.leases.expiry(me, rule).is_none() {
+                grace.max(terms.round())
+            } else {
+                grace
+            };
+        }
+        self.pacer.resume(grace, now);
         self.leases.excuse_all(now);
         self.stalls.observe(true, now);
     }

@@ -37,7 +37,7 @@ impl Membership {
         if from == me || from == NodeId(0) || call.env.config.failure.is_none() && self.monitor.leases.terms.is_none() {
             return None;
         }
-        self.notice_pause(now);
+        self.notice_pause(call.env);
         self.monitor.leases.update();
         let demand = match body {
             Body::Ended => self.release(from, incarnation, u64::MAX, Cause::Ended, call),
@@ -155,12 +155,12 @@ impl Membership {
         leases.on_answer(from, sent, Span::from_millis(status.promise_ms.into()));
         if is_news && status.rejected.contains(&me) {
             self.monitor.reject(from, Cause::RejectsThisNode, now, call.outputs);
-        } else if applies && is_active {
+        } else if ring == leases.ring && is_active {
             for node in status.released.into_iter().filter(|node| *node != from) {
                 self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
             }
         }
-        self.on_hearsay(Vec::from_iter(status.hears.into_iter().filter(|node| !self.members.contains(node))), now);
+        self.on_hearsay(Vec::from_iter(status.hears.into_iter().filter(|node| !self.shares_ring(*node))), now);
         let contact = self.peers[from].contact;
         self.monitor.leases.renew_promise(from, sent, contact.allowance().max(contact.round_trip.limit()), now);
         let demand = is_news.then(|| self.check_members(call)).flatten();
@@ -252,7 +252,17 @@ impl Membership {
         ];
         let flags = flags.iter().filter(|(_, set)| *set).fold(self.rank_flags(), |all, (flag, _)| all | flag);
         let promise = if echo == contact.echo.stamp { leases.promise_since(to, contact.echo) } else { Span(0) };
-        let listed = |selected: fn(&Member) -> bool| if is_member { leases.nodes(selected) } else { Vec::new() };
+        // A former member that is part of the committed ring has returned.
+        let has_returned =
+            |node: &NodeId| !self.watches(*node) && self.state.committed().is_some_and(|ring| ring.contains(node));
+        let listed = |selected: fn(&Member) -> bool| {
+            leases
+                .nodes(|member| is_member && selected(member))
+                .into_iter()
+                .filter(|node| !has_returned(node))
+                .collect()
+        };
+        let ring = self.members.iter().copied().filter(|node| self.shares_ring(*node));
         let status = Status {
             flags: flags | self.monitor.flags(&self.state, now),
             replies,
@@ -261,7 +271,7 @@ impl Membership {
             config_version: env.config_version,
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),
-            members: if self.members.contains(&to) { Vec::new() } else { self.members.clone() },
+            members: if self.shares_ring(to) { Vec::new() } else { ring.collect() },
             hears: if lists_contacts { self.peers.nodes(|_, it| it.contact(now).is_some()) } else { Vec::new() },
             stamp: self.exchange.stamp(&mut self.peers.entry(to).contact, now),
         };

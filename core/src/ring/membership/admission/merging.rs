@@ -32,8 +32,7 @@ const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 impl Membership {
     /// The status flags that determine the rank of this node's ring.
     pub(in crate::ring) fn rank_flags(&self) -> u16 {
-        let is_quorate = self.rule.quorate_members.as_ref().is_some_and(|ring| !ring.is_empty());
-        (flag::PROTECTED * u16::from(self.admission.is_protected)) | (flag::QUORATE * u16::from(is_quorate))
+        (flag::PROTECTED * u16::from(self.admission.is_protected)) | (flag::QUORATE * u16::from(self.rule.has_quorum()))
     }
 
     pub(in crate::ring) fn rank(&self) -> Rank {
@@ -54,7 +53,7 @@ impl Membership {
         if !self.negotiation.is_leased {
             return None;
         }
-        let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
+        let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.shares_ring(*node));
         self.compare_config(from, &status, call);
         if status.flags & (flag::PROTECTED | flag::QUORATE) != 0 && answers {
             self.promise_to_host(from, now);
@@ -86,6 +85,9 @@ impl Membership {
             if let Some(host) = host.filter(|host| self.is_accepted_by(*host, env)) {
                 self.send_status(host, 0, None, call);
             }
+        }
+        if self.admission.merge.is_none() && self.reprieve(env).is_some() {
+            return self.rescue(env);
         }
         (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
     }
@@ -175,8 +177,7 @@ impl Membership {
 
     /// Starts to form a merged ring. Only its proposer has a `deadline`.
     fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, &Env { me, now, .. }: &Env) {
-        let rank =
-            |node| if self.members.contains(&node) { Some(self.rank()) } else { self.peers[node].candidacy.rank(now) };
+        let rank = |node| if self.shares_ring(node) { Some(self.rank()) } else { self.peers[node].candidacy.rank(now) };
         let first_host = members.iter().copied().max_by_key(|node| (rank(*node), Reverse(*node)));
         let proposer = first_host.filter(|_| deadline.is_none()).unwrap_or(me);
         self.admission.is_guest = !self.members.contains(&proposer);
@@ -201,7 +202,9 @@ impl Membership {
     /// Handles the closed join of a member or guest, which may start or abort a merge on this node.
     pub(in crate::ring) fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
         let (env, members) = (call.env, self.members.clone());
-        let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
+        let (remaining, is_rescue) =
+            (self.remaining(env.me), self.is_losing_majority(env.me) || self.reprieve(env).is_some());
+        self.admission.is_overruled |= join.proc == remaining && self.monitor.leases.has_rejected();
         let is_guest = |node: &&NodeId| !remaining.contains(node);
         let is_admissible = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
         match &self.admission.merge {
@@ -237,15 +240,20 @@ impl Membership {
 
     /// At the lowest remaining member, replaces the lost votes with candidates in the same membership change, so that
     /// no ring without quorum is installed in between.
-    pub(in crate::ring) fn rescue(&mut self, env: &Env) {
+    pub(in crate::ring) fn rescue(&mut self, env: &Env) -> Option<Demand> {
         let hosts = self.remaining(env.me);
         let guests = self.peers.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
         let members = union(&Vec::from_iter(guests), &hosts);
-        let has_guests = members.len() > hosts.len();
-        let suffices = has_guests && self.rule.counts_absent_nodes() && self.rule.could_be_quorate(&members);
-        if hosts.first() == Some(&env.me) && suffices {
-            self.propose_merge(members, env);
-        }
+        // After the threshold has been lowered, only former members are known not to raise it again.
+        let keeps_threshold = self.rule.counts_absent_nodes() || members.iter().all(|node| self.members.contains(node));
+        let suffices = members.len() > hosts.len() && keeps_threshold && self.rule.could_be_quorate(&members);
+        // A reprieve leaves time to wait for the whole ring of each guest, and for all nodes that could be fenced.
+        let is_complete = self.reprieve(env).is_none_or(|reprieve| {
+            let at_risk = reprieve.awaited.iter().filter(|_| self.rule.could_be_quorate(&hosts));
+            let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
+            at_risk.chain(companions).all(|node| members.contains(node))
+        });
+        (hosts.first() == Some(&env.me) && suffices && is_complete).then(|| self.propose_merge(members, env))
     }
 
     /// Abandons a merge. The host ring charges the lost time to the guests' stall budgets, unless a member has been
@@ -253,7 +261,7 @@ impl Membership {
     pub(in crate::ring) fn abort_merge(&mut self, env: &Env) {
         let Some(Merge { members, began, .. }) = self.admission.merge.take() else { return };
         let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
-        for node in members.into_iter().filter(|node| !self.members.contains(node)) {
+        for node in Vec::from_iter(members.into_iter().filter(|node| !self.shares_ring(*node))) {
             let peer = self.peers.entry(node);
             peer.candidacy.start_over(blames);
             if blames {
@@ -278,7 +286,7 @@ impl Membership {
                 self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + OUTSIDE_TIMEOUT);
             // Whether this node is still in contact with every node of the merge that is outside its own ring.
             let all_in_contact =
-                members.iter().all(|node| self.members.contains(node) || self.peers.is_in_contact(*node, now));
+                members.iter().all(|node| self.shares_ring(*node) || self.peers.is_in_contact(*node, now));
             return (is_late || !all_in_contact).then(|| {
                 self.abort_merge(env);
                 Demand::Gather

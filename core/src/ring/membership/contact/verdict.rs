@@ -85,10 +85,9 @@ pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
         Trust::Failing => (proof + short).min(term + terms.margin() * 2),
         Trust::Doubted => now + short,
         Trust::Clear => {
-            // corosync waits for the token, and then gathers in rounds of `consensus`. By default `consensus` is 1.2
-            // times `token` and the failure timeout is their sum, so a round is 6/11 of the failure timeout. A node
-            // that is heard in one round stays until the end of the next.
-            let round = terms.timeout * 6 / 11;
+            // corosync waits for the token, and then gathers in rounds of `consensus`. A node that is heard in one
+            // round stays until the end of the next.
+            let round = terms.round();
             let rounds = proof.since(stall_began + (terms.timeout - round)).0.div_ceil(round.0);
             (stall_began + terms.promise() + round * rounds).clamp(now + short, now + terms.promise())
         }

@@ -112,7 +112,9 @@ impl Membership {
         let owed = (!self.rule.extends_quorum(&token.addrs)).then(|| self.monitor.leases.owed());
         self.negotiation.sign(&mut token, call.env.own_terms(), self.exchange.incarnation, owed);
         self.origin(call).sign(&mut token);
-        self.monitor.leases.reinstate(&token.addrs, call.env.now);
+        if !self.is_closed() {
+            self.monitor.leases.reinstate(&token.addrs, call.env.now);
+        }
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
         Some(Transition::Commit(token))

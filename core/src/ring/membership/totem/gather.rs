@@ -168,7 +168,12 @@ impl Membership {
 
     /// Requests the permit for a ring of these sorted members. If promises to other nodes forbid the ring, this node
     /// rejects those of its current members that are not in `members`, and tries again when the promises have expired.
+    /// During a reprieve, only a merged ring gets a permit.
     pub(in crate::ring) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
+        if let Some(reprieve) = self.reprieve(call.env).filter(|_| self.admission.merge.is_none()) {
+            self.permit.set(reprieve.until);
+            return None;
+        }
         let permit = self.ask_permit(members, call.env);
         if let Err(from) = permit {
             self.permit.set(from);

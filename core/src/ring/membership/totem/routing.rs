@@ -88,7 +88,7 @@ impl Membership {
         let is_current = |member: &Member| {
             mark.is_none_or(|it| it.incarnation == member.incarnation && it.ring_seq <= self.ring.seq)
         };
-        match self.monitor.leases.get(join.from) {
+        match self.monitor.leases.get(join.from).filter(|member| !member.released) {
             Some(member) if !is_current(member) => Sender::Former,
             Some(member) if member.rejected.is_none() && join.ring_seq >= self.confirmed().seq => Sender::Member,
             Some(_) => Sender::Outdated,
@@ -112,12 +112,17 @@ impl Membership {
                 self.on_closed_join(join, call)
             }
             (Sender::Outdated | Sender::Guest, _) => None,
-            (Sender::Foreign, _) if mark.is_none() && self.is_operational() => self.on_classic_join(join, call),
+            (Sender::Foreign, _) if mark.is_none() && self.is_open(call.env) => self.on_classic_join(join, call),
             _ => {
                 mark.inspect(|_| self.probe(join.from, false, call));
                 None
             }
         }
+    }
+
+    /// Whether a classic daemon outside the ring may start a gather.
+    fn is_open(&self, env: &Env) -> bool {
+        self.is_operational() || self.reprieve(env).is_some()
     }
 
     fn on_closed_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
@@ -192,7 +197,7 @@ impl Membership {
         }
         let mark = frame.get(frame::MERGE_DETECT..).and_then(Mark::decode);
         self.peers.on_mark(from, mark, call.env.now);
-        let may_open = !self.round.is_closed() || !self.watches(from) && self.is_operational();
+        let may_open = !self.round.is_closed() || !self.watches(from) && self.is_open(call.env);
         self.on_foreign_node(from, mark.is_none() && may_open, call)
     }
 
