@@ -6,7 +6,7 @@ pub use crate::wire::commit::FAILURE_TIMEOUT_MS;
 
 /// `token_coefficient` does not raise the default timeout above this, so that a large cluster recovers before a
 /// watchdog of 60 s expires.
-const COEFFICIENT_CAP_MS: u32 = 30_000;
+pub(super) const COEFFICIENT_CAP_MS: u32 = 30_000;
 
 /// The time after which the arbiter, corosync-qnetd, drops a silent client.
 const ARBITER_TIMEOUT: Span = Span::from_millis(12_000);
@@ -24,6 +24,8 @@ pub struct FailureConfig {
     /// `evensong.stall_budget_ms`: the total time for which one member may keep the ring from delivering before it is
     /// removed. By default there is no such limit.
     pub stall_budget: Option<Span>,
+    /// The options from which the timeouts follow, beside the number of nodes.
+    pub settings: [Option<u32>; 5],
 }
 
 impl FailureConfig {
@@ -35,7 +37,14 @@ impl FailureConfig {
         let timeout = ms(options.failure_timeout.filter(|ms| *ms != 0).unwrap_or(default));
         let stall_budget = options.stall_budget.filter(|ms| *ms != 0).map(|ms| Span::from_millis(ms.into()));
         let token = Span::from_millis(token_ms.into());
-        FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget }
+        let settings = [
+            options.token,
+            options.token_coefficient,
+            options.consensus,
+            options.heartbeat_failures_allowed,
+            options.failure_timeout,
+        ];
+        FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget, settings }
     }
 
     /// Adapts the failure timeout to a quorum device. When a node falls silent, a new ring forms after the failure
@@ -65,6 +74,14 @@ mod tests {
         assert_eq!([3, 16, 128].map(|nodes| ms(default, nodes)), [8030, 26_620, 30_000].map(|ms| Some([ms; 2])));
         assert_eq!(ms(TotemOptions { token: Some(20_000), ..default }, 128), Some([44_000; 2]));
         assert_eq!(ms(TotemOptions { token: Some(100), ..default }, 2), Some([500; 2]));
+    }
+
+    #[test]
+    fn the_wait_for_a_missing_frame_has_the_same_cap() {
+        let wait = |token, nodes| {
+            TotemConfig::derive(&TotemOptions { token, ..TotemOptions::default() }, nodes).fail_recv_time.as_millis()
+        };
+        assert_eq!([wait(None, 3), wait(None, 128), wait(Some(40_000), 128)], [3650, 30_000, 40_000]);
     }
 
     /// The failure timeout and the device's `sync_timeout` must add up to at least 12 s. But the failure timeout is not

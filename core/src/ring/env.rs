@@ -80,12 +80,13 @@ impl Env {
         }
     }
 
-    /// Applies a new configuration. Returns whether the size of the nodelist has changed.
+    /// Applies a new configuration. Returns false if the nodelist has a new size and no timeout a new setting.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) -> bool {
-        let Env { features, rules, terms, nodes, .. } = *self;
+        let Env { features, rules, terms, nodes, configured, .. } = *self;
         *self = Env { now, features, rules, ..Env::new(config) };
         self.set_terms(terms);
-        nodes != self.nodes
+        let settings = |config: TotemConfig| config.failure.map(|failure| failure.settings);
+        nodes == self.nodes || settings(configured) != settings(self.configured)
     }
 
     /// Adapts the timers to the terms of a leased ring, whose token must return in time to renew the leases. Returns

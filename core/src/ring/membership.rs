@@ -225,13 +225,12 @@ impl Membership {
         self.round.stop();
     }
 
-    /// Plans a new ring if a reload has changed the lease timeouts. If the reload has also `resized` the nodelist, the
-    /// new timeouts wait until a ring forms for another reason. A ring is still planned in that case if fast membership
-    /// has been switched on or off.
-    pub fn reconfigure(&mut self, resized: bool, env: &Env) {
+    /// Plans a new ring if a reload has changed the lease timeouts. Unless the operator has `chosen` that change, it
+    /// follows only from the size of the nodelist, and waits until a ring forms for another reason.
+    pub fn reconfigure(&mut self, chosen: bool, env: &Env) {
         if self.members.len() == 1 && self.state == State::Settled {
             self.negotiation = Negotiation::alone(env.own_terms());
-        } else if !resized || env.config.failure.is_some() != self.negotiation.terms.is_some() {
+        } else if chosen {
             self.negotiation.reconfigure(env.own_terms(), env.now);
         }
     }

@@ -117,8 +117,8 @@ impl<M> Ring<M> {
 
     /// Applies a new configuration with the same node id.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) {
-        let resized = self.env.reconfigure(config, now);
-        self.membership.reconfigure(resized, &self.env);
+        let chosen = self.env.reconfigure(config, now);
+        self.membership.reconfigure(chosen, &self.env);
         self.membership.look_for_peers(&self.env);
         self.detector.reconfigure(&self.env);
         self.hold.reconfigure(&self.env);
