@@ -11,14 +11,13 @@ use std::path::{Path, PathBuf};
 
 use c_tests::lab::{self, Lab};
 use c_tests::{dice, note, scenario};
-use evensong_contract::known::{self, Findings};
 use evensong_contract::parallel::in_order;
 use evensong_contract::{judge_alone, parse, summary, Engine, Repeats, Scenario, Search, Violation};
 
 /// How many scenarios run at once. The clusters are nearly idle, so the number can be high.
 const PARALLEL: usize = 12;
 
-/// A scenario, with the suite and number under which the list of known faults refers to it.
+/// A scenario, with the suite and number that name it in the output.
 struct Case {
     suite: String,
     number: u64,
@@ -71,43 +70,40 @@ fn schedules(prefix: &str) -> Vec<Case> {
     (dice::seed(1)..).take(count).map(case).collect()
 }
 
-/// Runs `check` on all cases, and fails if a violation is not in the list of known faults. Real timing varies, so a
-/// listed violation need not occur.
-fn assert_only_known(cases: Vec<Case>, check: impl Fn(&Case) -> Vec<Violation> + Sync) {
+/// Runs `check` on all cases, and fails for any violation.
+fn assert_all_pass(cases: Vec<Case>, check: impl Fn(&Case) -> Vec<Violation> + Sync) {
     if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
         return;
     }
     assert!(!cases.is_empty());
-    let mut new = Vec::new();
+    let mut failed = Vec::new();
     in_order(
         PARALLEL,
         cases.iter(),
         |case| (case, check(case)),
         |(Case { suite, number, scenario, .. }, violations)| {
-            let listed = [suite, &format!("lab/{suite}")].map(|suite| Findings::listed(suite, &known::read()));
             for violation in violations {
-                let is_known = listed.iter().any(|listed| listed.has(*number, &violation));
-                println!("{} {suite} {number}: {violation}", if is_known { "known" } else { "NEW" });
-                new.extend((!is_known).then(|| format!("# {suite} {number}: {violation}\n{scenario}")));
+                println!("FAILED {suite} {number}: {violation}");
+                failed.push(format!("# {suite} {number}: {violation}\n{scenario}"));
             }
             ControlFlow::Continue(())
         },
     );
-    note(&format!("{} scenarios, {} new violations", cases.len(), new.len()));
-    assert!(new.is_empty(), "replay one with make lab-scenarios SCENARIO=FILE\n\n{}", new.join("\n"));
+    note(&format!("{} scenarios, {} violations", cases.len(), failed.len()));
+    assert!(failed.is_empty(), "replay one with make lab-scenarios SCENARIO=FILE\n\n{}", failed.join("\n"));
 }
 
 #[test]
 #[ignore = "takes up to an hour: make lab-scenarios"]
 fn files_on_evensong() {
-    assert_only_known(files(), |case| case.check(Engine::Evensong));
+    assert_all_pass(files(), |case| case.check(Engine::Evensong));
 }
 
 #[test]
 #[ignore = "takes six minutes: make lab-contract"]
 fn files_within_the_fixed_bounds() {
     let engine = Engine::Evensong;
-    assert_only_known(files(), |case| judge_alone(&case.scenario, engine, &case.play(&case.scenario, engine, 0)));
+    assert_all_pass(files(), |case| judge_alone(&case.scenario, engine, &case.play(&case.scenario, engine, 0)));
 }
 
 /// Checks the real corosync against what the scenario files expect of corosync. The simulator's model of corosync has
@@ -115,19 +111,19 @@ fn files_within_the_fixed_bounds() {
 #[test]
 #[ignore = "takes up to an hour: make lab-scenarios"]
 fn files_on_corosync() {
-    assert_only_known(files(), |case| case.check(Engine::Corosync));
+    assert_all_pass(files(), |case| case.check(Engine::Corosync));
 }
 
 #[test]
 #[ignore = "takes a quarter of an hour: make lab-compare"]
 fn random_schedules_beside_corosync() {
-    assert_only_known(schedules(""), |case| case.check(Engine::Evensong));
+    assert_all_pass(schedules(""), |case| case.check(Engine::Evensong));
 }
 
 #[test]
 #[ignore = "takes a quarter of an hour: make lab-self-check"]
 fn corosync_beside_itself_raises_no_alarm() {
-    assert_only_known(schedules("self-check/"), |case| case.check(Engine::Corosync));
+    assert_all_pass(schedules("self-check/"), |case| case.check(Engine::Corosync));
 }
 
 /// Checks that each kind of step takes effect. Only the order of events is checked, so the test also passes on a busy

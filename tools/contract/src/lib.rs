@@ -27,7 +27,6 @@ pub mod exceptions;
 mod expectation;
 pub mod frontier;
 mod history;
-pub mod known;
 mod measures;
 mod nodes;
 pub mod parallel;

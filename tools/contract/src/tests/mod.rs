@@ -4,7 +4,6 @@ mod comparison;
 mod exceptions;
 mod format;
 mod frontier;
-mod known;
 mod properties;
 mod searches;
 mod wire;

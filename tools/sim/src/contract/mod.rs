@@ -7,7 +7,7 @@
 //! - `libknet`, `qnetd`: models of the link states and the quorum arbiter, which affect the timing of corosync's
 //!   membership
 //! - [`explorer`]: a systematic search over the faults of a small cluster and their timing
-//! - [`suite`]: sets of scenarios, compared with the list of known faults
+//! - [`suite`]: sets of scenarios
 
 pub mod explorer;
 mod libknet;

@@ -39,6 +39,8 @@ pub struct Player {
     /// Whether the representative holds the token after three idle rotations instead of 30. The simulator then has far
     /// fewer events to process.
     pub holds_token_early: bool,
+    /// Whether the clients send no messages, as in a run of the frontier.
+    pub is_idle: bool,
     /// How many lines from the end of the trace to print.
     pub trace_lines: usize,
 }
@@ -54,7 +56,7 @@ impl Player {
         let mut world = self.world(scenario, engine, number);
         let played = catch_unwind(AssertUnwindSafe(|| {
             settle(&mut world, engine)?;
-            Playback::new(&mut world, scenario).play();
+            Playback::new(&mut world, scenario, self.is_idle).play();
             match witness(&mut world).is_storm() {
                 true => Err(format!("in run {number}, the membership never stops changing")),
                 false => Ok(()),
@@ -143,15 +145,16 @@ struct Playback<'a> {
     state: State,
     start: u64,
     next_probe: u64,
+    is_idle: bool,
     /// By host: whether its client has a message to send.
     is_due: Vec<bool>,
 }
 
 impl<'a> Playback<'a> {
-    fn new(world: &'a mut World, scenario: &'a Scenario) -> Playback<'a> {
+    fn new(world: &'a mut World, scenario: &'a Scenario, is_idle: bool) -> Playback<'a> {
         let (start, is_due) = (world.now, vec![false; world.hosts.len()]);
         let next_probe = start + 1 + Rng::new(world.options.seed, 42).below(nanos(PROBE_INTERVAL));
-        Playback { world, scenario, state: State::new(&scenario.cluster), start, next_probe, is_due }
+        Playback { world, scenario, state: State::new(&scenario.cluster), start, next_probe, is_idle, is_due }
     }
 
     fn play(mut self) {
@@ -177,7 +180,7 @@ impl<'a> Playback<'a> {
             self.world.run_until(next.min(end));
             if self.world.now == self.next_probe {
                 self.next_probe += nanos(PROBE_INTERVAL);
-                self.is_due.fill(true);
+                self.is_due.fill(!self.is_idle);
             }
             if self.world.now == next {
                 for host in 0..self.is_due.len() {

@@ -1,16 +1,14 @@
-//! The `contract` commands, which play sets of scenarios against the membership contract (`docs/CONTRACT.md`) and
-//! compare the violations with the list of known faults.
+//! The `contract` commands, which play sets of scenarios against the membership contract (`docs/CONTRACT.md`).
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use evensong_contract::known::{self, Findings};
 use evensong_contract::parallel::{cores, in_order};
 use evensong_contract::{judge, judge_once, judge_reference, summary, Engine, Repeats, Scenario, Search, Violation};
 
 use super::{explorer, Player};
 
-/// At most this many runs with new faults are printed with their scenarios, for each suite.
+/// At most this many failed runs are printed with their scenarios, for each suite.
 const SHOWN: usize = 5;
 
 /// Plays scenarios, and checks them against the membership contract and against corosync.
@@ -18,10 +16,7 @@ const SHOWN: usize = 5;
 pub struct Contract {
     #[command(subcommand)]
     suite: Suite,
-    /// Write the violations to the list of known faults, instead of comparing them with it.
-    #[arg(long, global = true)]
-    record: bool,
-    /// Print the known faults too.
+    /// Print all failed runs, and not only the first five.
     #[arg(long, global = true)]
     verbose: bool,
 }
@@ -75,6 +70,9 @@ enum Suite {
         /// Hold the token after 3 idle rotations instead of 30, as `explore` and `search` do.
         #[arg(long)]
         rest_early: bool,
+        /// Send no messages, as in a run of the frontier, and only print the events.
+        #[arg(long)]
+        idle: bool,
         /// Print this many final trace lines each for evensong and for emulated corosync.
         #[arg(long, default_value_t = 0)]
         trace: usize,
@@ -117,30 +115,28 @@ fn read(file: &Path) -> Result<Scenario, String> {
 }
 
 impl Contract {
-    /// Returns true if the violations are the known ones, and false if they differ. Returns an error if a file is
-    /// unusable. With `--record`, a suite passes whatever it finds. The command `play` fails on any violation, even a
-    /// known one.
+    /// Returns whether all runs pass, or an error if a file is unusable.
     pub fn run(&self) -> Result<bool, String> {
         match &self.suite {
-            Suite::Search(seeds) => self.search(&seeds.kind.to_string(), seeds, Engine::Evensong),
-            Suite::SelfCheck(seeds) => self.search(&format!("self-check/{}", seeds.kind), seeds, Engine::Corosync),
+            Suite::Search(seeds) => Ok(self.search(&seeds.kind.to_string(), seeds, Engine::Evensong)),
+            Suite::SelfCheck(seeds) => Ok(self.search(&format!("self-check/{}", seeds.kind), seeds, Engine::Corosync)),
             Suite::Scenarios => self.files(),
             Suite::Explore { depth, cluster, one_in } => self.explore(usize::from(*depth), cluster, *one_in),
-            Suite::Play { file, kind, seed, run, rest_early, trace } => {
-                let player = Player { seed: *seed, holds_token_early: *rest_early, ..Player::default() };
+            Suite::Play { file, kind, seed, run, rest_early, idle, trace } => {
+                let player = Player { seed: *seed, holds_token_early: *rest_early, is_idle: *idle, ..Player::default() };
                 Ok(play(&read(file)?, *kind, player, *run, *trace))
             }
         }
     }
 
-    fn search(&self, suite: &str, &Seeds { kind, seed, seeds }: &Seeds, engine: Engine) -> Result<bool, String> {
+    fn search(&self, suite: &str, &Seeds { kind, seed, seeds }: &Seeds, engine: Engine) -> bool {
         let seeds = seed..seed.saturating_add(seeds);
         let failed = failures(seeds.clone(), |number| {
             let (scenario, player) = drawn(kind, number);
             let violations = check_drawn(kind, engine, &scenario, player);
             Played { number, scenario, player, search: Some(kind), violations }
         });
-        self.conclude(suite, seeds.clone().count(), &failed, |number| seeds.contains(&number))
+        self.conclude(suite, seeds.count(), &failed)
     }
 
     fn files(&self) -> Result<bool, String> {
@@ -156,7 +152,7 @@ impl Contract {
         let mut passed = true;
         for (file, scenario) in files.iter().zip(&scenarios) {
             let own = failed.iter().find(|run| run.scenario == *scenario).map_or(&[][..], std::slice::from_ref);
-            passed &= self.conclude(&file.file_stem().unwrap_or_default().to_string_lossy(), 1, own, |_| true)?;
+            passed &= self.conclude(&file.file_stem().unwrap_or_default().to_string_lossy(), 1, own);
         }
         Ok(passed)
     }
@@ -181,41 +177,17 @@ impl Contract {
                 player,
                 search: None,
             });
-            passed &= self.conclude(&suite, count, &failed, |number| number.is_multiple_of(one_in))?;
+            passed &= self.conclude(&suite, count, &failed);
         }
         Ok(passed)
     }
 
-    /// Prints the result of a suite of `count` runs, and compares it with the listed faults that `was_played` selects.
-    fn conclude(
-        &self,
-        suite: &str,
-        count: usize,
-        failed: &[Played],
-        was_played: impl Fn(u64) -> bool,
-    ) -> Result<bool, String> {
-        let listed = Findings::listed(suite, &known::read());
-        let (mut found, mut new) = (Findings::new(suite), 0);
-        for run in failed {
-            let is_new = !self.record && run.violations.iter().any(|violation| !listed.has(run.number, violation));
-            new += usize::from(is_new);
-            if is_new && new <= SHOWN || self.verbose {
-                run.print(&format!("{} {suite}", if is_new { "NEW" } else { "known" }));
-            }
-            found.add(run.number, &run.violations);
-        }
-        let counts: String = found.counts().map(|(property, runs)| format!(", {runs} {property}")).collect();
-        println!("{suite}: {count} played, {} passed{counts}", count - failed.len());
-        if self.record {
-            let list = found.recorded_in(&known::read(), was_played);
-            return known::write(&list).map(|()| true).map_err(|error| format!("known-faults.txt: {error}"));
-        }
-        let mut fixed = listed.beyond(&found);
-        fixed.retain(|(_, number)| was_played(*number));
-        for (word, entries) in [("NEW", found.beyond(&listed)), ("FIXED, but still listed", fixed.clone())] {
-            entries.iter().for_each(|(property, number)| println!("{word}: {suite} {property} {number}"));
-        }
-        Ok(new == 0 && fixed.is_empty())
+    /// Prints the result of a suite of `count` runs, and returns whether it has passed.
+    fn conclude(&self, suite: &str, count: usize, failed: &[Played]) -> bool {
+        let shown = if self.verbose { failed.len() } else { SHOWN };
+        failed.iter().take(shown).for_each(|run| run.print(&format!("FAILED {suite}")));
+        println!("{suite}: {count} played, {} passed", count - failed.len());
+        failed.is_empty()
     }
 }
 
@@ -258,6 +230,7 @@ fn play(scenario: &Scenario, search: Option<Search>, player: Player, run: u32, t
         print!("{}", summary(scenario, &Player { trace_lines, ..player }.play(scenario, engine, run)));
     }
     let violations = match search {
+_ if player.is_idle => Vec::new(),
         Some(search) => {
             [Engine::Evensong, Engine::Corosync].map(|it| check_drawn(search, it, scenario, player)).concat()
         }
