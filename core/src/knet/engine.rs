@@ -11,7 +11,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::batch::{advance, Batch};
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
-use super::heartbeat::{PingThrottle, FULL_RATE_PEERS};
+use super::heartbeat::PingThrottle;
 use super::host::{Arrival, Host};
 use super::link::Link;
 use super::session::Serial;
@@ -166,8 +166,8 @@ impl Engine {
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
         let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
         let (packets, bytes) = batch.size(overhead);
-        // Early pings help to choose among links. With many peers and only one link, they would just add load.
-        let skips_early_pings = self.hosts.len() > FULL_RATE_PEERS as usize && self.local.settings.links.len() == 1;
+        // Early pings help to choose among links. With only one link, they would just add load.
+        let skips_early_pings = self.local.settings.links.len() == 1;
         let mut pings_early = false;
         for host in self.hosts.iter_mut().filter(|host| broadcast || host.node == to) {
             let route = if status { host.status_route() } else { host.route(self.local.settings.policy, urgent) };

@@ -5,6 +5,7 @@
 //! pong is overdue or the link's quality is being measured.
 
 use super::pings::{Pings, Pong, Stamp, GAP_MAX};
+use super::ration::Ration;
 use super::settings::LinkSettings;
 use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
@@ -25,7 +26,7 @@ const WATCH_RATE: u64 = 32;
 /// cluster, to 84 s with 256 nodes, and every node would otherwise ping a dead peer 20 times per second for that long.
 const BACKOFF_DIVISOR: u64 = 64;
 /// With up to this many peers, extra pings are not throttled.
-pub(super) const FULL_RATE_PEERS: u64 = 16;
+const FULL_RATE_PEERS: u64 = 16;
 /// Each lost ping adds one to a link's loss score, and each pong subtracts this much. The score therefore grows only if
 /// more than two thirds of the pings are lost.
 const PONG_CREDIT: u32 = 2;
@@ -87,10 +88,15 @@ pub(super) struct Heartbeat {
     waiting: Option<Instant>,
     round_trip: RoundTrip,
     loss_score: u32,
+    /// The pongs since the last lost ping.
+    streak: u32,
     /// Whether the link is down because it loses most pings.
     failing: bool,
     /// Whether the link gets repeated pings that measure its quality.
     watched: bool,
+    /// Whether the peer has no other good link, so that `ration` applies.
+    is_last: bool,
+    pub ration: Ration,
     throttle: PingThrottle,
     /// No further early ping is sent before this time. A pong on a link that is down lifts the restriction.
     throttled_until: Instant,
@@ -114,8 +120,8 @@ impl Heartbeat {
     }
 
     /// Starts or stops the repeated pings that measure the link's quality, and sets the throttle for all extra pings.
-    pub fn watch(&mut self, watched: bool, throttle: PingThrottle) {
-        (self.watched, self.throttle) = (watched, throttle);
+    pub fn watch(&mut self, watched: bool, is_last: bool, throttle: PingThrottle) {
+        (self.watched, self.is_last, self.throttle) = (watched, is_last, throttle);
     }
 
     /// Whether the link gets repeated pings, because its quality is being measured or a pong is overdue.
@@ -180,18 +186,32 @@ impl Heartbeat {
             let Span(silence) = self.waiting.map_or(Span(0), |since| last.since(since));
             interval = interval.min(self.overdue_after().max(shortest).max(Span(silence / BACKOFF_DIVISOR)));
         }
-        if self.needed {
-            // With a long token timeout, the configured interval would delay the peer's return by many seconds.
-            interval = interval.min(SEARCH_INTERVAL + self.throttle.early);
-        }
+        let mut next = (last + interval).max(self.next_extra(false));
         // A failing link that still answers is pinged at the same rate as one whose quality is being measured.
         if self.watched || (self.failing && self.pongs > 0) {
-            interval = interval.min(shortest.max(Span(settings.ping_interval.0 / WATCH_RATE)));
+            next = next.min((last + shortest.max(settings.ping_interval / WATCH_RATE)).max(self.next_extra(true)));
         }
-        last.after(interval.max(SPACING))
+        next.min(last + self.regular_interval(settings)).max(last + SPACING)
     }
 
-    pub fn on_ping_sent(&mut self, now: Instant) -> Stamp {
+    fn regular_interval(&self, settings: &LinkSettings) -> Span {
+        // With a long token timeout, the configured interval would delay the peer's return by many seconds.
+        settings.ping_interval.min(if self.needed { SEARCH_INTERVAL + self.throttle.early } else { Span(u64::MAX) })
+    }
+
+    /// The earliest time for an extra ping or an MTU probe.
+    pub fn next_extra(&self, is_measurement: bool) -> Instant {
+        let after_reply = self.last_ping.filter(|_| self.waiting.is_some()).map(|last| last + self.round_trip.latest());
+        match self.is_last {
+            true => self.ration.next(is_measurement).max(after_reply.unwrap_or_default()),
+            false => Instant(0),
+        }
+    }
+
+    pub fn on_ping_sent(&mut self, settings: &LinkSettings, now: Instant) -> Stamp {
+        if self.is_last && self.last_ping.is_some_and(|last| now < last + self.regular_interval(settings)) {
+            self.ration.spend(self.is_measuring() && !self.overdue, now);
+        }
         if std::mem::take(&mut self.prompted) || self.early_ping && self.up {
             self.throttled_until = now.after(self.throttle.early);
         }
@@ -208,13 +228,26 @@ impl Heartbeat {
         let pong = self.pings.answer(ping).filter(|pong| is_timely || *pong == Pong::Newest)?;
         self.round_trip.record(round_trip.min(settings.ping_timeout));
         let answer = Answer { round_trip, lost: self.pings.take_lost(self.round_trip.limit(), now), loaded };
-        self.last_pong = now;
+        // Extra pings come in bursts, and so are lost more often than libknet's would be. The last link is therefore
+        // charged with at most one loss for each ping interval without a pong, unless its data shows that it has room.
+        let intervals = now.since(std::mem::replace(&mut self.last_pong, now)).0 / settings.ping_interval.0.max(1);
+        let most = intervals + self.ration.take_earned();
+        let lost = if self.is_last { most.min(answer.lost.into()) as u32 } else { answer.lost };
         self.waiting = (self.pings.answered() < self.last_ping).then_some(now);
+        self.streak = if answer.lost == 0 { self.streak.saturating_add(1) } else { 1 };
+        // The score must not keep the last link down once the operator's number of pongs has arrived without a gap.
+        if self.is_last && self.streak > settings.pong_count {
+            self.loss_score = 0;
+        }
         self.loss_score = self.loss_score.saturating_sub((pong == Pong::GivenUp).into());
         // Loss that the ring's own data can explain does not count against a link that is up.
-        self.update_loss_score(if loaded && self.up { 0 } else { answer.lost });
+        self.update_loss_score(if loaded && self.up { 0 } else { lost });
         if is_timely {
             self.overdue = false;
+            // The pings that bring a link up follow each other at once, as long as they are answered.
+            if !self.up {
+                self.ration.refund();
+            }
             self.pongs = self.pongs.saturating_add(1);
             self.throttled_until = if self.up { self.throttled_until } else { now };
             self.up |= self.pongs > settings.pong_count && !self.failing && self.loss_score < GAP_MAX;
@@ -284,13 +317,13 @@ mod tests {
         let mut now = Instant(0);
         while !heartbeat.is_up() {
             now = heartbeat.deadline(&settings);
-            let ping = heartbeat.on_ping_sent(now);
+            let ping = heartbeat.on_ping_sent(&settings, now);
             heartbeat.on_pong(ping, false, &settings, now);
         }
         let (first, mut times) = (heartbeat.deadline(&settings), Vec::new());
         while heartbeat.is_up() {
             if heartbeat.next_ping(&settings) <= now {
-                times.push(heartbeat.on_ping_sent(now).sent.since(first).0 / 1_000_000);
+                times.push(heartbeat.on_ping_sent(&settings, now).sent.since(first).0 / 1_000_000);
             }
             now = heartbeat.deadline(&settings);
             heartbeat.tick(&settings, now);

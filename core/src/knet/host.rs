@@ -141,15 +141,20 @@ impl Host {
     pub fn advance(&mut self, local: &mut Local, now: Instant) {
         let mut usable = self.links.iter().filter(|link| link.is_usable(&local.settings)).peekable();
         let unreachable = usable.peek().is_none();
-        let lacks_good_link = !usable.any(|link| !link.is_suspect() && !link.quality.is_impaired());
+        let good = LinkSet::of(usable.filter(|link| !link.is_suspect() && !link.quality.is_impaired()));
         for link in &mut self.links {
-            if lacks_good_link {
+            if good.len() == 0 {
                 link.heartbeat.mark_needed();
             }
             // Ping frequently in the grace period, and while the link's quality is undecided. Only frequent pings can
             // distinguish a lossy link from a long queue before the grace period ends.
             let in_grace = unreachable && self.chosen.has(link);
-            link.heartbeat.watch(in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()), local.throttle);
+            let is_last = good.len() == u32::from(good.has(link));
+            link.heartbeat.watch(
+                in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()),
+                is_last,
+                local.throttle,
+            );
         }
         let seq = if self.sent_data { local.seq } else { 0 };
         self.links.iter_mut().for_each(|link| link.advance(seq, local, now));

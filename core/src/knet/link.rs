@@ -130,7 +130,7 @@ impl Link {
     }
 
     fn ping(&mut self, seq: u16, local: &mut Local, now: Instant) {
-        let Stamp { number, sent } = self.heartbeat.on_ping_sent(now);
+        let Stamp { number, sent } = self.heartbeat.on_ping_sent(&self.settings, now);
         // The pong echoes these bytes, from which `on_pong` recovers the ping's number and send time.
         let time = (u128::from(local.nonce.wrapping_add(number)) << 64 | u128::from(sent.0)).to_le_bytes();
         self.send(Kind::Ping, Body::Ping(Ping { link: self.path.link, time, seq, timed: true }), local);
@@ -158,6 +158,7 @@ impl Link {
         let kind = match *body {
             Body::Data(..) => {
                 local.carried[usize::from(self.path.link.0)] += len as u64;
+                self.heartbeat.ration.on_data();
                 Kind::Data
             }
             Body::Ping(ping) => {
@@ -215,7 +216,9 @@ impl Link {
         let rounds = (all.peers.len().saturating_sub(1) / PEERS_PER_MTU_INTERVAL).max(1);
         let interval = Span(all.pmtud_interval.0.saturating_mul(rounds as u64));
         let deadline = self.pmtu.deadline(interval, self.heartbeat.answered(), self.heartbeat.lost_after());
-        deadline.filter(|_| self.heartbeat.is_up() && all.mtu.is_none())
+        deadline
+            .filter(|_| self.heartbeat.is_up() && all.mtu.is_none())
+            .map(|due| due.max(self.heartbeat.next_extra(false)))
     }
 
     pub fn deadline(&self, all: &Settings) -> Instant {

@@ -24,6 +24,7 @@ mod packet_key;
 mod pings;
 mod pmtu;
 mod quality;
+mod ration;
 mod reassembly;
 mod replay;
 pub mod session;
