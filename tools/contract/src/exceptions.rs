@@ -8,11 +8,14 @@ use std::time::Duration;
 use crate::bounds::{Bounds, Cause};
 use crate::history::View;
 use crate::nodes::Nodes;
+use crate::properties::loss::is_due_to_short_timeout;
 use crate::run::{length, Period, Run};
 use crate::state::{Health, State};
 
 /// The time for which a removal is held against a node.
 const FIVE_MINUTES: Duration = Duration::from_secs(300);
+/// The time that a cut-off node gets to give up quorum.
+const STEP_DOWN: Duration = Duration::from_millis(250);
 /// Each ring's sequence number exceeds that of its predecessor by this much.
 const RING_STEP: u64 = 4;
 
@@ -153,4 +156,33 @@ pub fn restart_without_provider(bounds: Bounds) -> Duration {
 /// Scenario: the simulator's test `each_fragment_of_a_safe_message_may_add_one_bound_under_loss`.
 pub fn gap_with_safe_fragments(bounds: Bounds, fragments: u32) -> Duration {
     bounds.gap(Cause::Silence) * (1 + fragments)
+}
+
+/// By how much the service may fall short of corosync's for a stall that ends with the failure timeout. A silent node
+/// keeps its quorum for as long as on corosync, and must lose it before the others go on. They are therefore later.
+///
+/// Scenario: `removed-in-every-outage`.
+pub(crate) fn step_down_time(run: &Run<'_>, stall: &Period) -> Duration {
+    STEP_DOWN * u32::from(length(stall) >= run.bounds(stall.end).failure)
+}
+
+/// Whether `node` may have left at `time` because another node, which is quorate alone, was silent for a shortened
+/// timeout. It had to give up quorum then, and cannot know that the other was only paused.
+///
+/// Scenario: `tie-breaker-pauses`.
+pub(crate) fn yields_to_a_silent_node(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    let wins_alone = |other: &usize| run.conditions.at(time).has_quorum(Nodes::one(*other), false);
+    run.cluster.quorum.decides_the_winner()
+        && run.cluster.all().without(node).iter().filter(wins_alone).any(|it| is_due_to_short_timeout(run, it, time))
+}
+
+/// Whether a stall is the price of keeping a node whose link flaps. It lasts no longer than one outage, which is too
+/// short to remove the node. corosync may lose that node, because its link takes seconds to come up, and then has no
+/// further stalls.
+///
+/// Scenario: `flapping-node-stays`.
+pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
+    let is_cut = |state: &State| run.cluster.all().pairs().any(|(one, other)| state.loss_between(one, other) == 100);
+    let (bounds, outages) = (run.bounds(stall.end), run.conditions.spans(stall.clone(), is_cut));
+    length(stall) < bounds.failure && outages.iter().any(|outage| length(stall) <= length(outage) + bounds.at_once())
 }

@@ -5,7 +5,10 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use crate::bounds::{Cause, AT_ONCE};
-use crate::exceptions::{either_end, fault_count, is_removed_again, promises_end, resume_grace_end};
+use crate::exceptions::{
+    either_end, fault_count, is_removed_again, keeps_a_flapping_node, promises_end, resume_grace_end, step_down_time,
+    yields_to_a_silent_node,
+};
 use crate::history::{History, View, PROBE_INTERVAL};
 use crate::nodes::Nodes;
 use crate::properties::budget::has_used_up_budget;
@@ -135,7 +138,11 @@ fn service(run: &Run<'_>) -> Measure {
     let worst = |blamed: Nodes| (run.cluster.all() - blamed).iter().map(|node| run.stalls(node)).max_by_key(total);
     let explanations = run.conditions.faults(run.whole()).single().unwrap_or_default();
     let stalls = explanations.into_iter().filter_map(worst).min_by_key(total).unwrap_or_default();
-    Measure::of_time(total(&stalls), AT_ONCE + (PROBE_INTERVAL + extra_timeout(run)) * stalls.len() as u32)
+    let allowances = stalls.iter().map(|stall| match keeps_a_flapping_node(run, stall) {
+        true => length(stall),
+        false => PROBE_INTERVAL + extra_timeout(run) + step_down_time(run, stall),
+    });
+    Measure::of_time(total(&stalls), AT_ONCE + allowances.sum())
 }
 
 /// By how much the failure timeout exceeds corosync's. An operator who sets it so high asks for longer waits.
@@ -160,7 +167,11 @@ fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Dura
 }
 
 fn removed(run: &Run<'_>, node: usize) -> Measure {
-    let is_excused = |time: Duration| has_used_up_budget(run, node, time) || is_due_to_short_timeout(run, node, time);
+    let is_excused = |time: Duration| {
+        has_used_up_budget(run, node, time)
+            || is_due_to_short_timeout(run, node, time)
+            || yields_to_a_silent_node(run, node, time)
+    };
     let times = run.removals(node);
     // If a split leaves no side with quorum, nobody is fenced, but the engine has not kept the node either.
     let is_split_off = |view: &View| {
