@@ -153,6 +153,8 @@ pub struct TotemOptions {
     pub fast_membership: Option<bool>,
     pub failure_timeout: Option<u32>,
     pub stall_budget: Option<u32>,
+    pub knet_ping_interval: Option<u32>,
+    pub knet_pong_count: Option<u32>,
     pub relay: Option<bool>,
 }
 
@@ -160,6 +162,9 @@ impl TotemOptions {
     /// Reads all options. `number` returns the integer value of a key such as `totem.token`, with 1 for `yes` and 0 for
     /// `no`.
     pub fn read(number: impl Fn(&str) -> Option<u32>) -> TotemOptions {
+        // In cmap, the key of an interface includes its number.
+        let of_link =
+            |key: &str| number(&format!("totem.interface.{key}")).or(number(&format!("totem.interface.0.{key}")));
         TotemOptions {
             token: number("totem.token"),
             token_coefficient: number("totem.token_coefficient"),
@@ -184,6 +189,8 @@ impl TotemOptions {
             fast_membership: number("evensong.fast_membership").map(|yes| yes == 1),
             failure_timeout: number("evensong.failure_timeout_ms"),
             stall_budget: number("evensong.stall_budget_ms"),
+            knet_ping_interval: of_link("knet_ping_interval"),
+            knet_pong_count: of_link("knet_pong_count"),
             relay: number("evensong.relay").map(|yes| yes == 1),
         }
     }
@@ -221,7 +228,7 @@ impl TotemConfig {
             options,
             heartbeat.unwrap_or(token).saturating_add(consensus(token)),
             unscaled.saturating_add(consensus(unscaled)),
-            unscaled,
+            [unscaled, token],
         );
         let ms = |ms: u32| Span::from_millis(u64::from(ms));
         TotemConfig {

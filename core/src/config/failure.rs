@@ -24,19 +24,29 @@ pub struct FailureConfig {
     /// `evensong.stall_budget_ms`: the total time for which one member may keep the ring from delivering before it is
     /// removed. By default there is no such limit.
     pub stall_budget: Option<Span>,
+    /// `knet_ping_interval` and `knet_pong_count`, which say how long libknet takes to bring a link up.
+    pub link_up: (Span, u64),
     /// The options from which the timeouts follow, beside the number of nodes.
     pub settings: [Option<u32>; 5],
 }
 
 impl FailureConfig {
     /// `classic_ms` is how long corosync takes to remove a silent node, and `unscaled_ms` is that time without
-    /// `token_coefficient`. `token_ms` is `totem.token`, also without the coefficient.
-    pub(super) fn derive(options: &TotemOptions, classic_ms: u32, unscaled_ms: u32, token_ms: u32) -> FailureConfig {
+    /// `token_coefficient`. `token_ms` is `totem.token`, also without the coefficient, and `scaled_ms` with it.
+    pub(super) fn derive(
+        options: &TotemOptions,
+        classic_ms: u32,
+        unscaled_ms: u32,
+        [token_ms, scaled_ms]: [u32; 2],
+    ) -> FailureConfig {
         let default = classic_ms.min(unscaled_ms.max(COEFFICIENT_CAP_MS));
         let ms = |ms: u32| Span::from_millis(ms.max(*FAILURE_TIMEOUT_MS.start()).into());
         let timeout = ms(options.failure_timeout.filter(|ms| *ms != 0).unwrap_or(default));
         let stall_budget = options.stall_budget.filter(|ms| *ms != 0).map(|ms| Span::from_millis(ms.into()));
         let token = Span::from_millis(token_ms.into());
+        let pongs = options.knet_pong_count.filter(|count| *count != 0).unwrap_or(2);
+        let interval = options.knet_ping_interval.filter(|ms| *ms != 0).unwrap_or(scaled_ms / pongs / 2);
+        let link_up = (Span::from_millis(interval.max(1).into()), pongs.into());
         let settings = [
             options.token,
             options.token_coefficient,
@@ -44,7 +54,7 @@ impl FailureConfig {
             options.heartbeat_failures_allowed,
             options.failure_timeout,
         ];
-        FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget, settings }
+        FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget, link_up, settings }
     }
 
     /// Adapts the failure timeout to a quorum device. When a node falls silent, a new ring forms after the failure

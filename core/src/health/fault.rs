@@ -14,7 +14,12 @@ pub enum Fault {
     /// The token is overdue.
     TokenLate,
     /// The token is overdue, and these members do not answer status requests.
-    Unresponsive(Vec<NodeId>),
+    Unresponsive {
+        /// The members.
+        nodes: Vec<NodeId>,
+        /// The time until the ring may go on without them.
+        remaining: Span,
+    },
     /// These nodes were removed, and must keep unbroken contact for a while before they are readmitted.
     Probation {
         /// The nodes.
@@ -22,6 +27,15 @@ pub enum Fault {
         /// The longest time that any of them still needs.
         remaining: Span,
     },
+    /// The ring keeps quorum, and waits for former members that will probably be back at once.
+    AwaitsReturn {
+        /// The nodes.
+        nodes: Vec<NodeId>,
+        /// The time until the ring goes on without them.
+        remaining: Span,
+    },
+    /// The ring has enough votes, but withholds quorum for this time, because absent nodes may count on one of them.
+    Withheld(Span),
     /// The token circulates, but this member keeps missing a frame.
     NotReceiving(NodeId),
     /// Gather waits for these nodes.
@@ -73,9 +87,10 @@ impl Fault {
     /// The nodes that this fault names as its cause.
     pub fn nodes(&self) -> &[NodeId] {
         match self {
-            Fault::TokenLate | Fault::QuorumDevice | Fault::NotInstalled(_) => &[],
+            Fault::TokenLate | Fault::QuorumDevice | Fault::NotInstalled(_) | Fault::Withheld(_) => &[],
             Fault::NotReceiving(node) | Fault::Blocked { node, .. } => std::slice::from_ref(node),
-            Fault::Unresponsive(nodes)
+            Fault::Unresponsive { nodes, .. }
+            | Fault::AwaitsReturn { nodes, .. }
             | Fault::Probation { nodes, .. }
             | Fault::NoConsensus(nodes)
             | Fault::Synchronizing(nodes)
@@ -93,12 +108,20 @@ impl Fault {
                 "The token is overdue".to_owned(),
                 "A member has failed, is paused or is unreachable, or the network is congested",
             ),
-            Fault::Unresponsive(silent) => (
-                format!("The token is overdue, waiting for {}", nodes(silent)),
+            Fault::AwaitsReturn { nodes: awaited, remaining } => (
+                format!("Waiting for {} to return, for at most {} s more", nodes(awaited), seconds(*remaining)),
+                "If a daemon has crashed there, restart it: the ring keeps quorum until the wait ends",
+            ),
+            Fault::Withheld(remaining) => (
+                format!("withheld for {} s more, because an absent node may still count on a vote of this ring", seconds(*remaining)),
+                "No action is needed: quorum comes after that time, or as soon as all nodes have joined",
+            ),
+            Fault::Unresponsive { nodes: silent, remaining } => (
+                format!("The token is overdue, waiting for {} ({} s left)", nodes(silent), seconds(*remaining)),
                 "Check the daemon, the host (a virtual machine may be paused) and the links there; the ring continues without it after the failure timeout",
             ),
             Fault::Probation { nodes: waiting, remaining } => (
-                format!("Probation of {} needs {} s more of unbroken contact", nodes(waiting), remaining.0.div_ceil(1_000_000_000)),
+                format!("Probation of {} needs {} s more of unbroken contact", nodes(waiting), seconds(*remaining)),
                 "Check for packet loss, a flapping link or overload there; restarting its daemon ends the probation",
             ),
             Fault::NotReceiving(node) => (format!("Node {} receives the token but not the data", node.0), path.remedy()),
@@ -121,7 +144,7 @@ impl Fault {
             Fault::Unstable { count, within, last_lost } => {
                 let lost =
                     if last_lost.is_empty() { String::new() } else { format!(", last losing {}", nodes(last_lost)) };
-                let seconds = within.0.div_ceil(1_000_000_000);
+                let seconds = seconds(*within);
                 (
                     format!("Membership is unstable: the ring re-formed {count} times in {seconds} s{lost}"),
                     "Check for packet loss, a flapping link, and overloaded or crashing nodes, or raise totem.token",
@@ -144,6 +167,10 @@ impl Fault {
         };
         Diagnosis { fault: self, what, advice }
     }
+}
+
+fn seconds(time: Span) -> u64 {
+    time.0.div_ceil(1_000_000_000)
 }
 
 fn nodes(nodes: &[NodeId]) -> String {

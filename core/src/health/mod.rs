@@ -40,6 +40,8 @@ pub struct Report {
     pub membership: Option<Diagnosis>,
     /// Why running nodes are kept out of the ring.
     pub exclusion: Option<Diagnosis>,
+    /// Why the ring withholds quorum.
+    pub quorum: Option<Diagnosis>,
     /// A group under backpressure.
     pub group: Option<Diagnosis>,
 }

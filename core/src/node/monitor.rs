@@ -83,6 +83,7 @@ impl Monitor<'_> {
             ring: self.interruption(),
             membership: self.instability(),
             exclusion: self.ring.membership().exclusion(self.now).map(|it| self.diagnose(it)),
+            quorum: self.ring.membership().withholding(self.now).map(|it| self.diagnose(it)),
             group: self.blocked_group(),
         }
     }

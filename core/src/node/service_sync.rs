@@ -31,6 +31,8 @@ const SERVICES: [u32; 2] = [cpg::wire::SERVICE, capability::SERVICE];
 const _: () = assert!(cpg::wire::SERVICE < capability::SERVICE, "cpg must have the lower id, to synchronize first");
 /// How long synchronization may make no progress, beyond the time that a quorum device may take.
 const TIMEOUT: Span = Span::from_millis(30_000);
+/// The time is at least this many token timeouts, because each rotation of a step may take nearly that long.
+const STEP_ROTATIONS: u64 = 4;
 /// The least time that is allowed for a quorum device: other nodes may have one that this node's configuration lacks.
 const DEVICE_MS: u32 = 30_000;
 
@@ -99,7 +101,12 @@ impl ServiceSync {
     pub fn advance(&mut self, cpg: &mut Cpg, control: &mut Control, flow: &mut Flow, shared: &mut Shared) -> Progress {
         if self.barriers.is_running() {
             let device = shared.config.quorum.device.as_ref().and_then(|device| device.sync_timeout_ms).unwrap_or(0);
-            self.deadline = Some(shared.now.after(Span::from_millis(device.max(DEVICE_MS).into())).after(TIMEOUT));
+            self.deadline = Some(
+                shared
+                    .now
+                    .after(Span::from_millis(device.max(DEVICE_MS).into()))
+                    .after(TIMEOUT.max(shared.config.totem.token * STEP_ROTATIONS)),
+            );
         }
         let mut progress = Progress::None;
         while self.current.is_none_or(|service| control.registry.is_sync_complete(service)) {

@@ -8,7 +8,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::mutation::Rules;
 use super::terms::Terms;
-use crate::config::{DataPath, NodeConfig, TotemConfig};
+use crate::config::{DataPath, FailureConfig, NodeConfig, TotemConfig};
 use crate::features::RingFeatures;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::run::Run;
@@ -146,6 +146,12 @@ impl Env {
     /// The total time for which one member may stall the ring before it is removed, if the operator has set one.
     pub fn stall_budget(&self) -> Option<Span> {
         self.config.failure?.stall_budget
+    }
+
+    /// The longest time for which libknet keeps a link down after it has begun to work again; zero without knet.
+    pub fn link_up_time(&self) -> Span {
+        let failure = self.config.failure.filter(|_| self.data_path.is_knet());
+        failure.map_or(Span::ZERO, |FailureConfig { link_up: (interval, pongs), .. }| interval * (pongs + 1))
     }
 
     /// Whether all-to-all traffic is avoided. The nodelist must exceed `LARGE_RING`, and the ring must be leased, which

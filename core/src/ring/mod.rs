@@ -323,6 +323,7 @@ impl<M> Ring<M> {
         if let Some(transition) = input(&mut self.membership, &mut call) {
             self.follow(transition, outputs);
         }
+        self.sender.back_off(|node| self.membership.backoff(node));
     }
 
     fn follow(&mut self, transition: Transition, outputs: &mut Outputs) {

@@ -22,6 +22,9 @@ const QUICK_ROTATIONS: u64 = 4;
 const QUICK_MIN: Span = Span::from_millis(2);
 /// The wait while the rotation time is unknown.
 const QUICK_START: Span = Span::from_millis(100);
+/// So many retransmissions overcome random loss. If they fail on a path that also loses status requests, its packet rate
+/// may be limited, and only a pause lets the next visit's frames pass.
+const EAGER_RETRIES: u32 = 4;
 
 /// What may delay the token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +64,8 @@ pub struct TokenSender {
     retries: u32,
     /// The number of retransmissions of all tokens.
     total: u64,
+    /// The backoff of status requests to the successor.
+    backoff: Span,
     jitter: Jitter,
 }
 
@@ -132,6 +137,11 @@ impl TokenSender {
             if let Some(tick) = tick.filter(|tick| self.retries > 0 && timeout >= *tick) {
                 timeout = tick - self.jitter.below(tick / 3);
             }
+            if self.retries >= EAGER_RETRIES && self.backoff > Span::ZERO {
+                timeout = timeout.max(self.backoff / 4 + self.jitter.below(self.backoff / 2));
+            }
+            // A copy that leaves before the token can be back only lengthens the queues of a slow path.
+            timeout = timeout.max(self.rotation.min(env.configured.token_retransmit));
             self.timer.set(env.now.after(timeout));
             send(outputs, to, token);
         }
@@ -141,6 +151,11 @@ impl TokenSender {
     pub fn hasten(&mut self, activity: Activity, env: &Env) {
         self.retries = 0;
         self.timer.hasten(env.now.after(self.next_timeout(activity, env)));
+    }
+
+    /// Takes the backoff for the path to the successor.
+    pub fn back_off(&mut self, of: impl Fn(NodeId) -> Span) {
+        self.backoff = self.last.as_ref().map_or(Span::ZERO, |(to, _)| of(*to));
     }
 
     /// The token is back at this node, or the ring has ended.

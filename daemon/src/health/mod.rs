@@ -29,7 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use evensong_core::health::{Delivery, Diagnosis, Fault, Report};
+use evensong_core::health::{Delivery, Diagnosis, Fault, Report, Standing};
 use evensong_core::links::Link;
 use evensong_core::node::Node;
 use evensong_core::observation::{Departure, Observation};
@@ -67,6 +67,8 @@ const PAIRS_PER_SOON: usize = 1024;
 const REFRESH: Duration = Duration::from_secs(5);
 /// How long a scheduling pause remains a problem.
 const PAUSE_MEMORY: Duration = Duration::from_secs(600);
+/// A member is reported once it has caused this many recent stalls. A snapshot of a virtual machine causes two.
+const STALLS_REPORTED: u32 = 3;
 /// Shorter stalls are not recorded in the history, because a long token visit can cause them.
 const STALL_MIN: Duration = Duration::from_millis(500);
 /// A received packet counts as evidence for at least this long, however short the ping interval is.
@@ -359,6 +361,11 @@ impl Health {
         findings.extend(self.clients.findings(server, block, node.id(), now));
         findings.extend(self.loss.finding(&node.stats(), now));
         findings.extend(report.membership.iter().chain(&report.exclusion).filter_map(finding_of));
+        for Standing { node, stalled, .. } in node.standings().into_iter().filter(|it| it.stalls >= STALLS_REPORTED) {
+            let finding =
+                Finding { peers: vec![node.0], figure: stalled.as_millis(), ..Finding::new(Kind::Stalling, "") };
+            finding.merge_into(&mut findings);
+        }
         findings
     }
 
@@ -402,6 +409,7 @@ impl Health {
             ring: self.peers.ring.seq,
             members: self.peers.members.iter().map(member).collect(),
             votes: node.votes_of(node.id()),
+            withheld: report.quorum,
             has_device: node.config().quorum.device.is_some(),
             observed: delivery.into_iter().chain(group).collect(),
         }

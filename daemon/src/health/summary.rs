@@ -81,6 +81,8 @@ pub enum Kind {
     // Daemons and clients.
     Paused,
     Overloaded,
+    /// A member keeps stalling the ring.
+    Stalling,
     NoSentinel,
     BlockedGroup,
     ClientBlocked,

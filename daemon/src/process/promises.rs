@@ -194,7 +194,8 @@ mod tests {
     /// The promise to node 3 expires at once. Only a crash with the record on a disk hides that.
     #[test]
     fn the_record_names_the_holders_after_a_stop_and_after_a_crash() {
-        for (is_in_memory, crashes, expected) in [(true, true, &[2][..]), (false, false, &[2]), (false, true, &[2, 3])] {
+        for (is_in_memory, crashes, expected) in [(true, true, &[2][..]), (false, false, &[2]), (false, true, &[2, 3])]
+        {
             let dir = tempfile::tempdir().expect("a temporary directory");
             let (mut record, _) = start(dir.path());
             record.is_in_memory = is_in_memory;

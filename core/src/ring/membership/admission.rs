@@ -47,6 +47,8 @@ pub struct Admission {
     pub is_guest: bool,
     /// Whether another member has proposed the next ring without a `reprieve`, so that this node cannot grant one.
     is_overruled: bool,
+    /// Whether a merge has been abandoned since the last ring was installed.
+    has_failed: bool,
     /// Whether this daemon has been on a ring with other nodes.
     has_merged: bool,
     /// The `config_version` that a foreign ring with a majority has reported, if it is higher than this daemon's own.
@@ -71,6 +73,6 @@ impl Admission {
 
     pub fn on_install(&mut self, members: &[NodeId]) {
         (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
-        self.is_overruled = false;
+        (self.is_overruled, self.has_failed) = (false, false);
     }
 }

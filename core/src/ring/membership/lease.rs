@@ -23,6 +23,7 @@ use self::suspension::Suspension;
 use self::visits::Visits;
 use super::cause::Cause;
 use super::contact::exchange::Echo;
+use super::contact::peers::Peers;
 use super::contact::responses::Responses;
 use super::contact::stall::STALL;
 use super::contact::verdict::{self, Answer, Trust};
@@ -73,6 +74,10 @@ pub struct Member {
 }
 
 impl Member {
+    pub fn has_exited(&self) -> bool {
+        matches!(self.rejected, Some(Cause::Ended | Cause::Left))
+    }
+
     /// Whether the member's sentinel still reports that the daemon hangs.
     pub fn is_hung(&self, terms: Terms, now: Instant) -> bool {
         self.stalled_at.is_some_and(|at| now.since(at) < terms.lease())
@@ -262,17 +267,19 @@ impl Leases {
     /// In a large ring, this node polls all members only in rounds that are `slack` apart. In between, it polls only a
     /// few members that have missed requests. If the rounds are more than `STALL` apart, a round is delayed until the
     /// ring has `stalled`, so that the status frames of that round report the stall.
-    pub fn ask(&mut self, all: bool, stalled: bool, now: Instant) -> Vec<NodeId> {
+    pub fn ask(&mut self, all: bool, stalled: bool, peers: &Peers, now: Instant) -> Vec<NodeId> {
         let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
         let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);
         let is_due = |member: &Member| match member.stalled_at.filter(|at| now.since(*at) < REST_MAX) {
             Some(_) => now.since(member.responses.asked()) >= REST_MAX,
             None => now.since(member.responses.answered()) >= rest,
         };
-        let may_be_running = |member: &Member| !matches!(member.rejected, Some(Cause::Ended | Cause::Left));
+        let has_room = |node: NodeId| !peers[node].contact.is_busy(now) && !peers[node].contact.is_backing_off(now);
         self.round = if is_round { Some(now) } else { self.round };
-        let mut asked: Vec<_> =
-            self.all_mut().filter(|(_, member)| may_be_running(member) && (all || is_due(member))).collect();
+        let mut asked: Vec<_> = self
+            .all_mut()
+            .filter(|(node, member)| !member.has_exited() && (all || is_due(member) && has_room(*node)))
+            .collect();
         if !is_round {
             asked.retain(|(_, member)| member.responses.has_missed_within(slack, now));
             asked.sort_by_key(|(_, member)| (!member.responses.is_missing(), member.responses.asked()));

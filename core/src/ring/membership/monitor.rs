@@ -322,10 +322,13 @@ impl Monitor {
         let has_many = self.leases.active().any(|(_, member)| member.flags & flag::WAITING_FOR_MANY != 0);
         let waits = if has_many { flag::WAITING_FOR_MANY } else { flag::WAITING };
         for (node, member) in self.leases.all_mut() {
+            let contact = peers[node].contact;
             member.trust = verdict::trust(Evidence {
                 waited: member.responses.waited(now),
                 worst,
-                has_missed_lately: member.responses.has_missed_within(LATELY + peers[node].contact.allowance(), now),
+                has_missed_lately: member
+                    .responses
+                    .has_missed_within(LATELY + contact.allowance() + contact.backoff * 2, now),
                 is_waiting: member.flags & waits != 0,
                 is_explained,
             });

@@ -23,6 +23,11 @@ impl Membership {
         self.monitor.leases.suspends_quorum()
     }
 
+    /// How far frames to `node` that are only repeated must be apart, because the path loses some of them.
+    pub fn backoff(&self, node: NodeId) -> Span {
+        self.peers[node].contact.backoff
+    }
+
     /// Whether the ring is leased and has at least two other members, which are a majority without this node.
     pub fn is_spare(&self, me: NodeId) -> bool {
         let others = self.members.iter().copied().filter(|node| *node != me);
@@ -38,13 +43,24 @@ impl Membership {
 
     /// The members that keep the ring from running, or why no ring is installed.
     pub fn fault(&self, me: NodeId, now: Instant) -> Option<Fault> {
-        let unresponsive = self.monitor.leases.unresponsive(now);
+        if let Some(reprieve) = self.reprieve(me, now) {
+            return Some(Fault::AwaitsReturn { nodes: reprieve.awaited, remaining: reprieve.until.since(now) });
+        }
+        let (leases, nodes) = (&self.monitor.leases, self.monitor.leases.unresponsive(now));
+        let ends = nodes.iter().filter_map(|node| Some(leases.silent_at(*node, leases.get(*node)?)));
+        let remaining = ends.max().unwrap_or(now).since(now);
         match &self.state {
-            _ if self.is_closed() && !unresponsive.is_empty() => Some(Fault::Unresponsive(unresponsive)),
+            _ if self.is_closed() && !nodes.is_empty() => Some(Fault::Unresponsive { nodes, remaining }),
             State::Gather => Some(Fault::NoConsensus(self.round.awaited(me).collect())),
             State::Commit(members) | State::Recovery { members, .. } => Some(Fault::NotInstalled(members.clone())),
             State::Synchronizing | State::Settled | State::Idle | State::Left => None,
         }
+    }
+
+    /// The wait of the installed ring for promises to absent nodes, if that is what keeps it from having quorum.
+    pub fn withholding(&self, now: Instant) -> Option<Fault> {
+        let matters = self.rule.lacks_quorum() && self.rule.could_be_quorate(&self.members);
+        self.monitor.leases.withholds_until().filter(|_| matters).map(|until| Fault::Withheld(until.since(now)))
     }
 
     /// Why running nodes are not admitted. Probation counts as a fault only on a leased ring that has several members

@@ -105,13 +105,12 @@ impl Membership {
             }
             Receipt::Fresh(sent) => {
                 // A member with a longer round trip could not keep its lease.
-                let is_usable = terms.is_some_and(|terms| now.since(sent) <= terms.timeout / 2);
-                let answers = is_usable && sent > before.answered;
-                if answers {
+                let timely = terms.filter(|terms| now.since(sent) <= terms.timeout / 2 && sent > before.answered);
+                if let Some(terms) = timely {
                     let is_reply = peer.contact.replied > before.replied;
-                    peer.candidacy.on_answer(is_reply, peer.contact.round_trip, now);
+                    peer.candidacy.on_answer(is_reply, &peer.contact, terms, now);
                 }
-                demand = self.on_foreign_status(from, run, status, (sent, answers), call).or(demand)
+                demand = self.on_foreign_status(from, run, status, (sent, timely.is_some()), call).or(demand)
             }
         }
         if replies > 0 {
@@ -162,7 +161,7 @@ impl Membership {
         }
         self.on_hearsay(Vec::from_iter(status.hears.into_iter().filter(|node| !self.shares_ring(*node))), now);
         let contact = self.peers[from].contact;
-        self.monitor.leases.renew_promise(from, sent, contact.allowance().max(contact.round_trip.limit()), now);
+        self.monitor.leases.renew_promise(from, sent, contact.allowance().max(contact.delay()), now);
         let demand = is_news.then(|| self.check_members(call)).flatten();
         demand.or(self.permit.is_running().then_some(Demand::Review))
     }
@@ -232,6 +231,9 @@ impl Membership {
     /// Asks a node for its status.
     pub(super) fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
         let is_current = self.peers[to].contact.is_current(self.exchange_terms(call.env), call.env.now);
+        let peer = self.peers.entry(to);
+        peer.contact.on_request(call.env.now);
+        peer.candidacy.on_request();
         self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
     }
 
@@ -298,7 +300,7 @@ impl Membership {
         // stall here.
         let usual = self.monitor.leases.slack() * if self.state == State::Settled { 1 } else { 2 };
         let stalled = self.monitor.stalls.is_stalled(call.env.now - usual);
-        let asked = self.monitor.leases.ask(all, stalled, call.env.now);
+        let asked = self.monitor.leases.ask(all, stalled, &self.peers, call.env.now);
         asked.into_iter().for_each(|node| self.request_status(node, call));
     }
 }

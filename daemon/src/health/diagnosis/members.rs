@@ -15,7 +15,27 @@ const NEED_RESTART: [&str; 5] =
 pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = own_findings(cluster).chain(config_version(cluster)).collect();
     problems.extend(settings(cluster).into_iter().chain(device(cluster)).chain(unstable(cluster)));
+    problems.extend(stalling(cluster));
     problems
+}
+
+/// Names the members that keep stalling the ring. A node with a bad link may blame its peers in turn, so only those
+/// count that the most members blame.
+fn stalling(cluster: &Cluster<'_>) -> Option<Problem> {
+    let mut blame: BTreeMap<u32, (usize, u64)> = BTreeMap::new();
+    for (_, finding) in cluster.findings().filter(|(_, finding)| finding.kind == Kind::Stalling) {
+        for node in finding.peers.iter().filter(|node| cluster.is_member(**node)) {
+            let (reporters, ms) = blame.entry(*node).or_default();
+            (*reporters, *ms) = (*reporters + 1, finding.figure.max(*ms));
+        }
+    }
+    let (most, ms) = *blame.values().max()?;
+    let nodes = Vec::from_iter(blame.iter().filter(|(_, (reporters, _))| *reporters == most).map(|(node, _)| *node));
+    let subject = cluster.layout.subject(&nodes, "keeps", "keep");
+    let what = format!("{subject} stalling the ring: about {} s without delivery recently", ms.div_ceil(1000));
+    let advice = "Check for a flapping link, a busy switch port or pauses there, or stop that daemon. \
+                  evensong.stall_budget_ms removes such a node automatically";
+    Some(Problem::new(Kind::Stalling, &nodes, what, advice))
 }
 
 /// Turns the members' findings about themselves into problems. Members with the same finding share one problem.

@@ -46,6 +46,8 @@ pub struct Cluster<'a> {
     pub members: Vec<Member<'a>>,
     /// The ring's votes; `None` without votequorum.
     pub votes: Option<Info>,
+    /// Why the ring withholds quorum despite its votes, if it does.
+    pub withheld: Option<Diagnosis>,
     /// Whether a quorum device is configured.
     pub has_device: bool,
     /// The problems that the core has observed.
@@ -169,6 +171,8 @@ fn quorum(cluster: &Cluster<'_>) -> Option<Problem> {
         *cluster.votes.as_ref().filter(|votes| votes.flags & info_flag::QUORATE == 0)?;
     let (what, advice) = if cluster.is_isolated() {
         ("this node is isolated".to_owned(), "Repair the local fault below")
+    } else if let Some(Diagnosis { what, advice, .. }) = &cluster.withheld {
+        (what.clone(), *advice)
     } else if total >= needed && flags & info_flag::WAIT_FOR_ALL != 0 {
         (
             format!("waiting for all nodes (wait_for_all): {total} of {expected} votes"),

@@ -35,6 +35,7 @@ fn diagnose_summaries(layout: &Layout, summaries: &[Summary]) -> Vec<Problem> {
         ring: 0,
         members: members.collect(),
         votes: None,
+        withheld: None,
         has_device: false,
         observed: Vec::new(),
     })
@@ -48,6 +49,12 @@ fn expect(members: u32, nodes: u32, seen: &[Seen<'_>], kind: Kind, blamed: &[u32
     let [problem] = &problems[..] else { panic!("{problems:#?}") };
     let text = format!("{}. {}", problem.what, problem.advice);
     assert!(problem.kind == kind && problem.nodes == blamed && text.contains(words), "{problem:#?}");
+}
+
+#[test]
+fn the_member_that_most_others_blame_for_stalls_is_named_with_the_remedy() {
+    let seen: [Seen<'_>; 3] = [(1, Stalling, None, &[3]), (2, Stalling, None, &[3]), (3, Stalling, None, &[1])];
+    expect(3, 3, &seen, Stalling, &[3], "evensong.stall_budget_ms");
 }
 
 #[test]

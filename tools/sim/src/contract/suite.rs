@@ -123,7 +123,8 @@ impl Contract {
             Suite::Scenarios => self.files(),
             Suite::Explore { depth, cluster, one_in } => self.explore(usize::from(*depth), cluster, *one_in),
             Suite::Play { file, kind, seed, run, rest_early, idle, trace } => {
-                let player = Player { seed: *seed, holds_token_early: *rest_early, is_idle: *idle, ..Player::default() };
+                let player =
+                    Player { seed: *seed, holds_token_early: *rest_early, is_idle: *idle, ..Player::default() };
                 Ok(play(&read(file)?, *kind, player, *run, *trace))
             }
         }
@@ -230,7 +231,7 @@ fn play(scenario: &Scenario, search: Option<Search>, player: Player, run: u32, t
         print!("{}", summary(scenario, &Player { trace_lines, ..player }.play(scenario, engine, run)));
     }
     let violations = match search {
-_ if player.is_idle => Vec::new(),
+        _ if player.is_idle => Vec::new(),
         Some(search) => {
             [Engine::Evensong, Engine::Corosync].map(|it| check_drawn(search, it, scenario, player)).concat()
         }

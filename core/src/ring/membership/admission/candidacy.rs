@@ -2,14 +2,17 @@
 //!
 //! A foreign node is *running* if there was any recent sign of it, and *in contact* if it keeps answering this node's
 //! status requests. `admission` uses this evidence to decide which rings merge. Before a node that was removed is
-//! readmitted, it must answer the requests of a *probation* period without a break in the contact. Late answers count,
-//! because a path that only delays packets can carry the ring.
+//! readmitted, it must answer the requests of a *probation* period. Late answers count, because a path that only delays
+//! packets can carry the ring. Two unanswered requests cancel one answer, so a node stays out if it misses more than two
+//! thirds of them.
 
 use std::cmp::Reverse;
 
 use evensong_proto::ids::NodeId;
 
-use crate::round_trip::RoundTrip;
+use crate::ring::membership::contact::budget::SHORT_WAIT;
+use crate::ring::membership::contact::exchange::Contact;
+use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::wire::status::{flag, Status};
 
@@ -58,8 +61,10 @@ pub struct Candidacy {
     running: Option<(Instant, Instant)>,
     /// Whether the node has been logged as unreachable.
     reported: bool,
-    /// The requests that the node has answered in the current contact.
-    replies: u64,
+    /// The part of a probation that the node's answers have covered.
+    served: Span,
+    /// When the node last answered after a long silence.
+    awoke: Instant,
     /// How late an answer may be on the path to the node.
     delay: Span,
     /// Whether the contact has begun since the previous status.
@@ -107,9 +112,11 @@ impl Candidacy {
         self.contact(now).is_some() && nodes.iter().all(|node| self.hears.binary_search(node).is_ok())
     }
 
-    /// The time that remains of a probation of length `wait`; `None` without contact.
+    /// The time that remains of a probation of length `wait`; `None` without contact. A probation beyond
+    /// `SHORT_WAIT` also needs unbroken contact.
     pub fn remaining(&self, wait: Span, now: Instant) -> Option<Span> {
-        self.contact(now).map(|_| wait - (PERIOD + self.slack / 3) * self.replies)
+        let unbroken = if wait > SHORT_WAIT { wait } else { Span::ZERO };
+        Some((unbroken - self.contact(now)?).max(wait.min(SHORT_WAIT) - self.served))
     }
 
     /// How long the node is known to have been running; `None` if there is no recent sign of it.
@@ -153,12 +160,26 @@ impl Candidacy {
         self.running = self.is_polled(now).then(|| (now - running.unwrap_or_default(), now));
     }
 
+    /// Counts a request as unanswered, until `on_answer` makes up for it.
+    pub fn on_request(&mut self) {
+        self.served = self.served - PERIOD / 2;
+    }
+
     /// Records that a fresh status (see `exchange`) echoes a later timestamp of this node than any before it.
     /// `is_reply` is false if that status is a request of the node's own.
-    pub fn on_answer(&mut self, is_reply: bool, round_trip: RoundTrip, now: Instant) {
-        self.delay = round_trip.limit();
+    pub fn on_answer(&mut self, is_reply: bool, path: &Contact, terms: Terms, now: Instant) {
+        self.delay = path.delay();
         let lasted = self.contact(now);
-        self.replies = lasted.map_or(0, |_| self.replies + u64::from(is_reply));
+        if self.contact.is_none_or(|(_, last)| now.since(last) > terms.stall_limit / 4 + self.slack) {
+            self.awoke = now;
+        }
+        // A node that wakes up answers all old requests at once. That covers at most half of a probation: if it runs
+        // only for moments, a few such silences within its merge would exceed the stall limit.
+        let most = if path.answered < self.awoke { self.served.max(SHORT_WAIT / 2) } else { SHORT_WAIT * 3 / 2 };
+        // In a large cluster, the requests of one of the two nodes serve both.
+        if is_reply || self.slack > Span::ZERO {
+            self.served = (self.served + PERIOD * 3 / 2 + self.slack / 3 + path.round_trip.latest()).min(most);
+        }
         (self.contact, self.is_new) = (Some((now - lasted.unwrap_or_default(), now)), lasted.is_none());
     }
 
@@ -187,6 +208,8 @@ impl Candidacy {
     /// failed. If the foreign node `is_to_blame`, its contact so far no longer counts.
     pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
-        self.contact = self.contact.filter(|_| !is_to_blame);
+        if is_to_blame {
+            (self.contact, self.served) = Default::default();
+        }
     }
 }

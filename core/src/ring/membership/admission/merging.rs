@@ -65,7 +65,7 @@ impl Membership {
         let raised = self.peers.meet(from, run).candidacy.on_status(status, now);
         // A status shows whether its sender takes part in the merge only if it answers a request that was sent after
         // the inviting join had been repeated. Before that, the sender may not have received the join.
-        let delay = self.peers[from].contact.round_trip.limit();
+        let delay = self.peers[from].contact.delay();
         let has_answered = |merge: &Merge| {
             let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
             is_partner && sent > merge.began + env.config.join * 2 + delay
@@ -86,7 +86,7 @@ impl Membership {
                 self.send_status(host, 0, None, call);
             }
         }
-        if self.admission.merge.is_none() && self.reprieve(env).is_some() {
+        if self.admission.merge.is_none() && (self.reprieve(env.me, env.now).is_some() || self.can_replace(from)) {
             return self.rescue(env);
         }
         (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
@@ -131,7 +131,7 @@ impl Membership {
         if is_free && !self.rule.could_be_quorate(&self.members) {
             self.monitor.leases.promise_as_candidate(
                 host,
-                now + CANDIDATE_PROMISE + self.peers[host].contact.round_trip.limit(),
+                now + CANDIDATE_PROMISE + self.peers[host].contact.delay(),
                 now,
             );
         }
@@ -168,8 +168,7 @@ impl Membership {
     }
 
     fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
-        let round_trip =
-            members.iter().map(|node| self.peers[*node].contact.round_trip.limit()).max().unwrap_or_default();
+        let round_trip = members.iter().map(|node| self.peers[*node].contact.delay()).max().unwrap_or_default();
         let timeout = MERGE_TIMEOUT + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2;
         self.begin_merge(members, Some(env.now + timeout), env);
         Demand::Gather
@@ -203,19 +202,21 @@ impl Membership {
     pub(in crate::ring) fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
         let (env, members) = (call.env, self.members.clone());
         let (remaining, is_rescue) =
-            (self.remaining(env.me), self.is_losing_majority(env.me) || self.reprieve(env).is_some());
+            (self.remaining(env.me), self.is_losing_majority(env.me) || self.reprieve(env.me, env.now).is_some());
         self.admission.is_overruled |= join.proc == remaining && self.monitor.leases.has_rejected();
         let is_guest = |node: &&NodeId| !remaining.contains(node);
+        let is_replacement = join.proc.iter().filter(is_guest).all(|node| self.can_replace(*node));
         let is_admissible = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
         match &self.admission.merge {
             // If the proposer's join lists a different ring than the merged one, the merge is aborted. Such a join from
             // any other node aborts the merge only at the proposer, and not in a rescue: there the other members
             // propose a ring without guests until they get the proposer's join.
-            Some(merge) if merge.proposer != join.from && (merge.proposer != env.me || is_rescue) => {}
+            Some(merge)
+                if merge.proposer != join.from && (merge.proposer != env.me || self.monitor.leases.has_rejected()) => {}
             Some(merge) if merge.members != join.proc => self.abort_merge(env),
             // Follow a merge that another member has begun. In a rescue only the join of the lowest remaining member
             // counts, or two members would keep restarting each other's failed merge.
-            None if (self.is_operational() || is_rescue && remaining.first() == Some(&join.from))
+            None if (self.is_operational() || is_replacement || is_rescue && remaining.first() == Some(&join.from))
                 && join.proc.len() > remaining.len()
                 && remaining.iter().all(|node| join.proc.contains(node))
                 && join.proc.iter().filter(is_guest).all(is_admissible) =>
@@ -238,6 +239,13 @@ impl Membership {
         self.rank_flags() != 0 && self.is_closed() && !self.rule.is_majority(self.remaining(me))
     }
 
+    /// Whether the restarted daemon of `node` can still take its place in the gather that its exit has caused. The ring
+    /// has worked with that node, and may not form without it if the link between two other members is broken.
+    fn can_replace(&self, node: NodeId) -> bool {
+        let has_exited = self.monitor.leases.get(node).is_some_and(|member| member.has_exited());
+        has_exited && self.state == State::Gather && self.is_closed() && !self.admission.has_failed
+    }
+
     /// At the lowest remaining member, replaces the lost votes with candidates in the same membership change, so that
     /// no ring without quorum is installed in between.
     pub(in crate::ring) fn rescue(&mut self, env: &Env) -> Option<Demand> {
@@ -248,7 +256,7 @@ impl Membership {
         let keeps_threshold = self.rule.counts_absent_nodes() || members.iter().all(|node| self.members.contains(node));
         let suffices = members.len() > hosts.len() && keeps_threshold && self.rule.could_be_quorate(&members);
         // A reprieve leaves time to wait for the whole ring of each guest, and for all nodes that could be fenced.
-        let is_complete = self.reprieve(env).is_none_or(|reprieve| {
+        let is_complete = self.reprieve(env.me, env.now).is_none_or(|reprieve| {
             let at_risk = reprieve.awaited.iter().filter(|_| self.rule.could_be_quorate(&hosts));
             let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
             at_risk.chain(companions).all(|node| members.contains(node))
@@ -260,6 +268,7 @@ impl Membership {
     /// rejected or a classic daemon has turned the gather into a classic one.
     pub(in crate::ring) fn abort_merge(&mut self, env: &Env) {
         let Some(Merge { members, began, .. }) = self.admission.merge.take() else { return };
+        self.admission.has_failed = true;
         let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
         for node in Vec::from_iter(members.into_iter().filter(|node| !self.shares_ring(*node))) {
             let peer = self.peers.entry(node);

@@ -13,7 +13,6 @@
 
 use evensong_proto::ids::NodeId;
 
-use crate::ring::env::Env;
 use crate::ring::membership::cause::Cause;
 use crate::ring::membership::lease::Member;
 use crate::ring::membership::totem::state::State;
@@ -29,7 +28,7 @@ pub struct Reprieve {
 }
 
 impl Membership {
-    pub(in crate::ring) fn reprieve(&self, &Env { me, now, .. }: &Env) -> Option<Reprieve> {
+    pub(in crate::ring) fn reprieve(&self, me: NodeId, now: Instant) -> Option<Reprieve> {
         let (leases, terms) = (&self.monitor.leases, self.monitor.leases.terms?);
         let is_final = |member: &Member| matches!(member.rejected, Some(Cause::Left | Cause::Resigned));
         let is_possible = self.state == State::Gather && self.is_closed() && self.rule.has_quorum();

@@ -30,7 +30,8 @@ impl Peers {
         let periods = (pairs as u64 / FULL_RATE_PAIRS).clamp(1, PERIODS_MAX);
         polled.retain(|node| {
             let peer = self.entry(*node);
-            peer.candidacy.take_turn(periods, peer.contact.sent, now) || host == Some(*node)
+            (peer.candidacy.take_turn(periods, peer.contact.sent, now) || host == Some(*node))
+                && !peer.contact.is_busy(now)
         });
         polled
     }
@@ -60,20 +61,21 @@ impl Peers {
 
     /// The length of a node's probation. The members of a ring join together, so the shortest probation among them
     /// applies. Unless this node's ring is a majority with quorum (`is_strict`), the length is at most `SHORT_WAIT`.
-    fn wait(&self, node: NodeId) -> Span {
-        let own = self[node].budget.wait();
-        let least = self[node].candidacy.members.iter().map(|other| self[*other].budget.wait()).fold(own, Span::min);
+    fn wait(&self, node: NodeId, now: Instant) -> Span {
+        let own = self[node].budget.wait(now);
+        let least = self[node].candidacy.members.iter().map(|other| self[*other].budget.wait(now)).fold(own, Span::min);
         least.min(if self.is_strict { own } else { SHORT_WAIT })
     }
 
     /// Whether a candidate has completed its probation.
     pub fn has_passed(&self, node: NodeId, now: Instant) -> bool {
-        self[node].candidacy.remaining(self.wait(node), now) == Some(Span::ZERO)
+        self[node].candidacy.remaining(self.wait(node, now), now) == Some(Span::ZERO)
     }
 
     /// The running nodes that are on probation, each with the time that remains of it.
     pub fn on_probation(&self, now: Instant) -> Vec<(NodeId, Span)> {
-        let needed = |node: NodeId| self[node].candidacy.remaining(self.wait(node), now).unwrap_or(self.wait(node));
+        let needed =
+            |node: NodeId| self[node].candidacy.remaining(self.wait(node, now), now).unwrap_or(self.wait(node, now));
         let waiting = self.nodes(|node, it| it.running(now).is_some() && needed(node) > Span::ZERO);
         waiting.into_iter().map(|node| (node, needed(node))).collect()
     }
@@ -83,7 +85,7 @@ impl Peers {
         let any = |nodes: Vec<NodeId>| Some(nodes).filter(|nodes| !nodes.is_empty());
         let suspect = any(self.nodes(|node, it| it.is_unreachable(now) && self[node].needs_full_size));
         let unreachable = any(self.nodes(|_, it| it.is_unreachable(now)));
-        let not_admitted = any(self.nodes(|node, it| it.contact(now) > Some(self.wait(node) + OUTSIDE_TIMEOUT)));
+        let not_admitted = any(self.nodes(|node, it| it.contact(now) > Some(self.wait(node, now) + OUTSIDE_TIMEOUT)));
         suspect
             .map(Fault::MergeBackoff)
             .or(unreachable.map(Fault::PartialConnectivity))
@@ -108,7 +110,7 @@ impl Peers {
             of(node).says(flag::ACCEPTED, now) && of(node).members == ring && self.has_passed(*node, now)
         };
         let (accepted, others): (Vec<NodeId>, Vec<NodeId>) = ring.iter().partition(|node| is_accepted(node));
-        let delay = ring.iter().map(|node| self[*node].contact.round_trip.limit()).max().unwrap_or_default();
+        let delay = ring.iter().map(|node| self[*node].contact.delay()).max().unwrap_or_default();
         let has_waited = accepted.iter().all(|node| now.since(of(node).accepted_since) >= COMPANION_WAIT + delay * 2);
         others.iter().all(|node| has_waited && !of(node).hears_all(hosts, now)).then_some(accepted)
     }
@@ -123,7 +125,7 @@ impl Peers {
         for group in rings.into_iter().filter_map(|ring| self.accepted_of(ring, hosts, now)) {
             // If this node's ring is a majority with quorum (`is_strict`), a foreign ring that had to serve a probation
             // is admitted alone, so that a failed merge is not charged to other guests.
-            if self.is_strict && group.iter().any(|node| self.wait(*node) > Span::ZERO) {
+            if self.is_strict && group.iter().any(|node| self.wait(*node, now) > Span::ZERO) {
                 return group;
             } else if group.iter().all(|node| self.fits(*node, &guests, now)) {
                 guests.extend(group);

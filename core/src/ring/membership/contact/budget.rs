@@ -20,6 +20,8 @@ const LEAK_DIVISOR: u64 = 10;
 /// Two stalls alone, such as the two pauses of a VM snapshot, never use up the budget: the stalls other than the two
 /// longest must add up to a tenth of the budget.
 const REST_DIVISOR: u64 = 10;
+/// For how long a removal counts against a node.
+const REMEMBERED: Span = Span::from_millis(300_000);
 /// What the bucket holds without a budget. It is then empty at most ten minutes after the last stall.
 const REPORTED_MAX: Span = Span::from_millis(60_000);
 
@@ -39,6 +41,10 @@ pub struct Budget {
     is_exhausted: bool,
     /// The node's probation; zero while it is a member.
     wait: Span,
+    /// When the node was last removed, if it had stayed only briefly.
+    removed: Option<Instant>,
+    /// The probation of a node that flaps, and until when it applies.
+    damping: (Span, Instant),
 }
 
 impl Budget {
@@ -67,13 +73,26 @@ impl Budget {
         self.wait = if self.is_exhausted || !is_lenient { LONG_WAIT } else { SHORT_WAIT };
     }
 
+    /// Records that the node was removed after it had been a working member for the time `stayed`.
+    ///
+    /// Each return of a node that flaps costs the others a gap. If its link works for less than libknet's `link_up`
+    /// time, corosync would rarely take it back. After two such stays, its probation is therefore that time too. It
+    /// later falls by a third, to the least that libknet can take, so that the node returns if it ever would there.
+    pub fn on_loss(&mut self, stayed: Span, link_up: Span, now: Instant) {
+        let before = std::mem::replace(&mut self.removed, (stayed < link_up).then_some(now));
+        let flaps = stayed < link_up && before.is_some_and(|at| now.since(at) < REMEMBERED);
+        self.damping = if flaps { (link_up, now + link_up * 5) } else { Default::default() };
+    }
+
     pub fn on_admission(&mut self) {
-        (self.wait, self.is_exhausted) = (Span::ZERO, false);
+        (self.wait, self.is_exhausted, self.damping) = Default::default();
     }
 
     /// The node's probation.
-    pub fn wait(&self) -> Span {
-        self.wait
+    pub fn wait(&self, now: Instant) -> Span {
+        let (link_up, until) = self.damping;
+        let is_recent = self.removed.is_some_and(|at| now.since(at) < REMEMBERED / 2);
+        self.wait.max(if now < until { link_up } else { link_up * 2 / 3 } * u64::from(is_recent))
     }
 
     /// The number of the node's recent stalls, and the current level of the bucket.
@@ -126,7 +145,7 @@ mod tests {
         let waits = [1, 2, 3, 4, 5].map(|cut| {
             budget.charge(Span::from_millis(8000), BUDGET, Instant(0) + Span::from_millis(cut * 15_000));
             budget.on_removal(true);
-            budget.wait()
+            budget.wait(Instant(0))
         });
         assert_eq!(waits, [SHORT_WAIT, SHORT_WAIT, LONG_WAIT, LONG_WAIT, LONG_WAIT]);
     }

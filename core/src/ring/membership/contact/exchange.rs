@@ -16,6 +16,8 @@ use crate::wire::status::{Incarnation, Status};
 const ECHO_AGE_MIN: Span = Span::from_millis(2000);
 /// An answer may take this much longer than one and a half round trips.
 const JITTER: Span = Span::from_millis(50);
+/// The longest backoff. With the default timers, that is about the interval at which corosync retransmits a token.
+const BACKOFF_TICKS: u64 = 4;
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,12 +54,55 @@ pub struct Contact {
     pub round_trip: RoundTrip,
     /// When this node last sent a status to the other node.
     pub sent: Option<Instant>,
+    /// When this node last sent a request.
+    asked: Instant,
+    /// The requests since the last reply.
+    unanswered: u32,
+    /// The least time until a request is repeated on a path that loses some of them. The cause may be a limit on the packet
+    /// rate, and requests must then leave room for the token.
+    pub backoff: Span,
+    /// The longer of the backoff and the round trip, up to `BACKOFF_TICKS`.
+    spacing: Span,
 }
 
 impl Contact {
     /// The time after which a request without an answer counts as missed.
     pub fn allowance(&self) -> Span {
         self.round_trip.latest() * 3 / 2 + JITTER
+    }
+
+    /// How much later than on a LAN the next answer may come.
+    pub fn delay(&self) -> Span {
+        self.round_trip.limit() + self.backoff * 2
+    }
+
+    /// Whether the next request must wait, because the last one is unanswered. It waits for the backoff, and for one
+    /// round trip, since further requests would only lengthen a queue on the path.
+    pub fn is_busy(&self, now: Instant) -> bool {
+        self.replied < self.asked && now.since(self.asked) < self.spacing
+    }
+
+    /// Whether any status has left within the backoff. A reply renews the promises as well as a request does.
+    pub fn is_backing_off(&self, now: Instant) -> bool {
+        self.sent.is_some_and(|sent| now.since(sent) < self.backoff) && now.since(self.asked) < self.backoff * 2
+    }
+
+    pub fn on_request(&mut self, now: Instant) {
+        (self.asked, self.unanswered) = (now, self.unanswered.saturating_add(1));
+    }
+
+    /// Records the reply to the frame that this node `sent`. The backoff grows if that frame was the last request, and
+    /// an earlier one got no reply. An outage is no sign of a limited rate, and ends the backoff.
+    fn on_reply(&mut self, sent: Instant, terms: Option<Terms>, now: Instant) {
+        let has_loss = std::mem::take(&mut self.unanswered) > 1 && sent >= self.asked;
+        self.backoff = match terms.filter(|terms| sent.since(self.replied) < terms.round()) {
+            Some(terms) if has_loss => (self.backoff + terms.ticks(1)).min(terms.ticks(BACKOFF_TICKS)),
+            Some(terms) => self.backoff - terms.ticks(1) / 4,
+            None => Span::ZERO,
+        };
+        self.replied = sent;
+        self.round_trip.record(now.since(sent));
+        self.spacing = self.backoff.max(now.since(sent)).min(terms.map_or(Span::ZERO, |it| it.ticks(BACKOFF_TICKS)));
     }
 
     /// Whether each side still has a stamp of the other that is recent enough to echo.
@@ -123,8 +168,7 @@ impl Exchange {
         // Only a reply measures the round trip. A request, which has an odd `replies` count, echoes a stamp that
         // arrived some time ago.
         if sent > contact.replied && status.replies.is_multiple_of(2) {
-            contact.replied = sent;
-            contact.round_trip.record(now.since(sent));
+            contact.on_reply(sent, terms, now);
         }
         (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
         contact.echo = echo;

@@ -275,6 +275,11 @@ impl Promises {
             return Err(from);
         }
         let owed = made.max(candidate).max(self.inherited_until(members, rule)).since(now);
+        // The members' promises to one lost node end at nearly the same time. Withholding quorum for the small
+        // difference would cost the other ring its quorum, so the merge waits instead.
+        if is_merge && owed > Span::ZERO && owed <= RECORD_AHEAD * 2 {
+            return Err(now + owed);
+        }
         Ok(Permit { members: members.to_vec(), could_be_quorate, rivals: rivals.to_vec(), owed })
     }
 

@@ -24,6 +24,8 @@ use crate::wire::status::flag;
 /// Added to the stall limit. A stall is timed from the ring's last progress, but a failing member sends its last frame
 /// later than that. Without this margin, the member could be rejected before it had been silent for the whole limit.
 const LIMIT_MARGIN: Span = Span::from_millis(1000);
+/// A membership change takes up to twenty rotations. `RoundTrip::limit` of a distant member covers two of them.
+const FORMATION_DELAYS: u64 = 10;
 
 impl Monitor {
     /// Charges a stall that has ended to the members that caused it, and rejects those that have used up their budget.
@@ -73,7 +75,18 @@ impl Monitor {
     /// Ends a stall that has reached the stall limit, by rejecting the member that causes it or by forming a new ring.
     pub(super) fn enforce_limit(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, waited) = (scene.env.now, self.stalls.waited(scene.env.now));
-        if waited < terms.stall_limit + LIMIT_MARGIN {
+        // A ring delivers nothing while it forms, which on a slow path can take longer than any timeout. The late
+        // answers of a daemon that hangs say nothing about its path.
+        let delays = Span(
+            self.leases
+                .active()
+                .filter(|(_, it)| !it.is_hung(terms, now))
+                .map(|(node, _)| scene.peers[node].contact.round_trip.limit().0)
+                .sum(),
+        );
+        let forming = if *scene.state == State::Settled { Span::ZERO } else { delays * FORMATION_DELAYS };
+        let limit = terms.stall_limit + LIMIT_MARGIN + forming;
+        if waited + (terms.stall_limit - terms.timeout) < limit {
             return None;
         }
         // If synchronization produces no more frames and only one member's barrier message is missing, that member is
@@ -92,12 +105,16 @@ impl Monitor {
         let is_faulty = |node: &NodeId| self.leases.get(*node).is_some_and(|it| it.responses.is_evidently_faulty());
         let culprit =
             self.leases.culprits(4, now).first().copied().filter(|it| is_chargeable && is_faulty(it)).or(stuck);
+        // The stall limit protects members. A node that is still joining gets only the failure timeout.
+        let is_joining = |node: NodeId| self.leases.get(node).is_some_and(|it| it.since > self.stalls.progress());
+        let culprit = culprit.filter(|node| waited >= limit || is_joining(*node));
         if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(&[*node], scene)) {
             self.reject(node, Cause::StallLimit(waited), now, scene.outputs);
             return None;
         }
         let has_token = now.since(self.leases.visit()) < terms.stall_limit;
         let demand = match scene.state {
+            _ if waited < limit => return None,
             // A member that receives the token but no data leaves by itself.
             State::Settled if has_token => return None,
             State::Commit(_) | State::Recovery { .. } | State::Synchronizing
@@ -107,7 +124,7 @@ impl Monitor {
             }
             State::Gather if self.anyone_says(flag::WAITING, scene) || self.reports().next().is_some() => return None,
             // Give the other members time to reject a node first.
-            State::Gather if waited < terms.stall_limit + LIMIT_MARGIN * 2 => return None,
+            State::Gather if waited < limit + LIMIT_MARGIN => return None,
             State::Gather => Demand::Refuse,
             _ => Demand::Gather,
         };

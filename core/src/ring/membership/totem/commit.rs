@@ -246,7 +246,7 @@ impl Membership {
     fn dismiss(&mut self, former: BTreeMap<NodeId, Member>, terms: Terms, env: &Env) {
         let stall = env.now.since(self.monitor.stalls.progress()) - UNCHARGED;
         for (node, member) in former {
-            if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
+            if member.has_exited() {
                 continue;
             }
             // Polling continues while merge-detects of the node arrive, but none do if IP multicast has stopped
@@ -260,6 +260,7 @@ impl Membership {
             // that was merely omitted from the ring is not charged either.
             if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {
                 budget.charge(stall, env.stall_budget(), env.now);
+                budget.on_loss(self.monitor.stalls.progress().since(member.since), env.link_up_time(), env.now);
             }
             budget.on_removal(env.rules.on(Mutation::ShortProbation));
         }

@@ -15,15 +15,10 @@ use crate::ring::membership::cause::Cause;
 use crate::ring::membership::lease::Permit;
 use crate::ring::membership::Membership;
 use crate::ring::mutation::Mutation;
-use crate::time::{Instant, Span};
+use crate::time::Instant;
 use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::Mark;
-
-/// How long a node avoids merging after a classic ring has ended because it carried the token but not the data. A
-/// classic ring cannot test a path before a merge. Without this pause, a path that drops large packets would break the
-/// ring every second, several times as often as among corosync nodes.
-const BACKOFF: Span = Span::from_millis(8000);
 
 impl Membership {
     /// Enters gather, a closed one if possible, and sends the first join if it is due.
@@ -49,7 +44,9 @@ impl Membership {
             self.peers.suspect_paths(&if member == me { self.view().members.to_vec() } else { vec![member] });
         }
         if call.stalled.is_some() && !self.negotiation.is_leased && env.rules.on(Mutation::CalmGather) {
-            self.backs_off_until = now + BACKOFF;
+            // A classic ring cannot test a path before a merge. Without a pause as long as corosync's membership change, a
+            // path that drops large packets would break the ring several times as often as among corosync nodes.
+            self.backs_off_until = now + env.config.token + env.config.consensus;
         }
         if let (State::Commit(members), true) = (&self.state, self.is_slow(env)) {
             // The commit token may have been dropped for its size, so test the paths to these nodes with full-size
@@ -61,7 +58,9 @@ impl Membership {
         if !self.negotiation.is_leased {
             self.round.open(&self.members, me);
         }
-        if before.committed().is_some() || !self.is_closed() {
+        // A rescue may begin during the commit of another ring, and must outlast that.
+        if self.admission.merge.as_ref().is_some_and(|it| before.committed() == Some(&it.members)) || !self.is_closed()
+        {
             self.abort_merge(env);
         }
         self.monitor.leases.abandon();
@@ -162,7 +161,7 @@ impl Membership {
     /// `permit`, this changes nothing.
     pub(in crate::ring) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
         let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
-        let has_guests = members.iter().any(|node| self.members.binary_search(node).is_err());
+        let has_guests = members.iter().any(|node| *node != env.me && self.members.binary_search(node).is_err());
         self.monitor.leases.permit(members, self.is_closed() && has_guests, env.me, &self.rule, now)
     }
 
@@ -170,7 +169,7 @@ impl Membership {
     /// rejects those of its current members that are not in `members`, and tries again when the promises have expired.
     /// During a reprieve, only a merged ring gets a permit.
     pub(in crate::ring) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
-        if let Some(reprieve) = self.reprieve(call.env).filter(|_| self.admission.merge.is_none()) {
+        if let Some(reprieve) = self.reprieve(call.env.me, call.env.now).filter(|_| self.admission.merge.is_none()) {
             self.permit.set(reprieve.until);
             return None;
         }

@@ -122,7 +122,7 @@ impl Membership {
 
     /// Whether a classic daemon outside the ring may start a gather.
     fn is_open(&self, env: &Env) -> bool {
-        self.is_operational() || self.reprieve(env).is_some()
+        self.is_operational() || self.reprieve(env.me, env.now).is_some()
     }
 
     fn on_closed_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
@@ -224,7 +224,12 @@ impl Membership {
         let (mut frame, mark) = (frame::merge_detect(call.env.me, self.ring), self.mark());
         mark.inspect(|mark| mark.encode(&mut frame));
         let frame = Bytes::from(frame);
-        match call.env.absent(&self.members).filter(|absent| mark.is_some() && absent.len() < self.members.len()) {
+        let absent = call.env.absent(&self.members);
+        let is_found = |node: &NodeId| mark.is_some() && self.peers.is_in_contact(*node, call.env.now);
+        if absent.as_ref().is_some_and(|absent| !absent.is_empty() && absent.iter().all(is_found)) {
+            return;
+        }
+        match absent.filter(|absent| mark.is_some() && absent.len() < self.members.len()) {
             Some(absent) => absent.into_iter().for_each(|node| send(call.outputs, node, frame.clone())),
             None => send(call.outputs, ALL, frame),
         }
