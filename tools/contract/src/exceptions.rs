@@ -102,9 +102,9 @@ pub(crate) fn void_promises_end(run: &Run<'_>, ring: &View, loser: usize) -> Dur
 }
 
 /// For how long a node that has also lost the arbiter may keep its quorum beside the other side: `sync_timeout`, for
-/// which it waits for its quorum device.
+/// which it waits for its quorum device. A ring that it joins waits just as long before it tells its clients.
 ///
-/// Scenario: `side-loses-the-arbiter`.
+/// Scenarios: `side-loses-the-arbiter`, `return-without-the-arbiter`.
 pub(crate) fn arbiter_wait(run: &Run<'_>, node: usize, overlap: &Period) -> Duration {
     let Some((arbiter, sync_timeout)) = run.cluster.arbiter().zip(run.cluster.quorum.device) else {
         return Duration::ZERO;

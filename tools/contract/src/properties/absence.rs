@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::budget::has_used_up_budget;
-use crate::exceptions::{is_removed_again, promises_end};
+use crate::exceptions::{arbiter_wait, is_removed_again, promises_end};
 use crate::history::View;
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
@@ -82,7 +82,8 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         let is_excused =
             || total <= bounds.longest_wait() + bounds.stall_limit && is_removed_again(run, node, period.start);
         let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
-        if is_late {
+        let device = || arbiter_wait(run, node, period).max(arbiter_wait(run, member, period));
+        if is_late && total > bounds.back() + device() {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
                 ring.members,
