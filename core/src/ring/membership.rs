@@ -266,7 +266,7 @@ impl Membership {
     /// Such an announcement was delivered. `ring` has the low bits of its ring's sequence number.
     pub fn end_withholding(&mut self, ring: u32) {
         if self.installed.seq as u32 == ring {
-            self.monitor.leases.end_withholding(self.is_operational());
+            self.monitor.leases.end_withholding(self.state.is_operational().then_some(&self.members));
         }
     }
 
@@ -384,7 +384,7 @@ impl Membership {
         if self.monitor.pacer.expire(due) {
             self.check_members(call)
         } else if self.permit.expire(due) {
-            Some(Demand::Review)
+            self.rescue_at_last(call.env).or(Some(Demand::Review))
         } else if self.admission.timer.expire(due) {
             self.check_foreign(call)
         } else if self.monitor.leases.expire(due) || !self.negotiation.renew.expire(due) {

@@ -118,9 +118,12 @@ impl Leases {
         let mut old = std::mem::take(&mut self.members);
         for (node, incarnation) in agreement.members.into_iter().filter(|(node, _)| *node != me) {
             let before = old.remove(&node);
-            // A restarted daemon keeps the promises of its predecessor.
-            let lease_until = before.as_ref().map_or(Instant(0), |member| member.lease_until);
-            let since = before.filter(|it| it.incarnation == incarnation && !it.released).map_or(now, |it| it.since);
+            let (since, lease_until) = match before {
+                Some(it) if it.incarnation == incarnation && !it.released => (it.since, it.lease_until),
+                // A restarted daemon keeps the promises of its predecessor, until it has made one on this ring.
+                Some(it) => (now, it.lease_until.min(now + agreement.terms.lease())),
+                None => (now, Instant(0)),
+            };
             let responses = Responses::new(now);
             self.members.insert(node, Member { incarnation, since, lease_until, responses, ..Member::default() });
         }

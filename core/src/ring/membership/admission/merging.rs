@@ -250,18 +250,31 @@ impl Membership {
     /// no ring without quorum is installed in between.
     pub(in crate::ring) fn rescue(&mut self, env: &Env) -> Option<Demand> {
         let hosts = self.remaining(env.me);
-        let guests = self.peers.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
+        let (reprieve, is_viable) = (self.reprieve(env.me, env.now), self.rule.could_be_quorate(&hosts));
+        // Nodes that have quorum without these hosts have outvoted them, unless both sides can be quorate.
+        let is_free = |node: &NodeId| {
+            !self.watches(*node) && (is_viable || !self.peers[*node].candidacy.says(flag::QUORATE, env.now))
+        };
+        let guests = self.peers.select_at_once(&hosts, env.now).into_iter().filter(is_free);
         let members = union(&Vec::from_iter(guests), &hosts);
         // After the threshold has been lowered, only former members are known not to raise it again.
         let keeps_threshold = self.rule.counts_absent_nodes() || members.iter().all(|node| self.members.contains(node));
         let suffices = members.len() > hosts.len() && keeps_threshold && self.rule.could_be_quorate(&members);
-        // A reprieve leaves time to wait for the whole ring of each guest, and for all nodes that could be fenced.
-        let is_complete = self.reprieve(env.me, env.now).is_none_or(|reprieve| {
-            let at_risk = reprieve.awaited.iter().filter(|_| self.rule.could_be_quorate(&hosts));
-            let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
-            at_risk.chain(companions).all(|node| members.contains(node))
-        });
-        (hosts.first() == Some(&env.me) && suffices && is_complete).then(|| self.propose_merge(members, env))
+        // Unless quorum is about to end, there is time to wait for the whole ring of each guest. Former members return
+        // together: one that is left out could be fenced, and the others would withhold quorum for their promises to it.
+        let former = self.monitor.leases.nodes(|member| member.rejected.is_some());
+        let has_former = is_viable || former.iter().any(|node| members.contains(node));
+        let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
+        let is_complete = companions.chain(former.iter().filter(|_| has_former)).all(|node| members.contains(node));
+        let is_urgent = reprieve.is_none() && !self.rule.is_majority(hosts.iter().copied());
+        (hosts.first() == Some(&env.me) && suffices && (is_complete || is_urgent))
+            .then(|| self.propose_merge(members, env))
+    }
+
+    /// Tries a rescue with the candidates that there are, when a reprieve or another wait for the next ring ends.
+    pub(in crate::ring) fn rescue_at_last(&mut self, env: &Env) -> Option<Demand> {
+        let is_open = self.state == State::Gather && self.admission.merge.is_none() && !self.admission.has_failed;
+        (is_open && self.is_losing_majority(env.me)).then(|| self.rescue(env))?
     }
 
     /// Abandons a merge. The host ring charges the lost time to the guests' stall budgets, unless a member has been

@@ -95,11 +95,16 @@ impl Promises {
     /// that ring could be quorate, then no node outside it is quorate. The promises to the outside nodes then protect
     /// nothing, and are dropped.
     pub fn settle(&mut self) {
-        if let Some(Permit { members, .. }) = &self.adopted {
-            self.needs_record |= !self.recorded.0.is_empty();
-            self.inherited.clear();
-            self.made.retain(|node, _| members.binary_search(node).is_ok());
+        if let Some(members) = self.adopted.as_ref().map(|ring| ring.members.clone()) {
+            self.keep_only(&members);
         }
+    }
+
+    /// Drops the promises to all nodes but these sorted `members`. Those have got new ones in place of any inherited.
+    pub fn keep_only(&mut self, members: &[NodeId]) {
+        self.needs_record |= !self.recorded.0.is_empty();
+        self.inherited.clear();
+        self.made.retain(|node, _| members.binary_search(node).is_ok());
     }
 
     /// Returns a new record for the next daemon, if the last one is out of date.
@@ -277,7 +282,7 @@ impl Promises {
         let owed = made.max(candidate).max(self.inherited_until(members, rule)).since(now);
         // The members' promises to one lost node end at nearly the same time. Withholding quorum for the small
         // difference would cost the other ring its quorum, so the merge waits instead.
-        if is_merge && owed > Span::ZERO && owed <= RECORD_AHEAD * 2 {
+        if is_merge && owed > Span::ZERO && owed <= RECORD_AHEAD * 4 {
             return Err(now + owed);
         }
         Ok(Permit { members: members.to_vec(), could_be_quorate, rivals: rivals.to_vec(), owed })

@@ -10,7 +10,7 @@ use crate::ring::env::Outputs;
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
-use crate::wire::commit::LeaseOffer;
+use crate::wire::commit::{LeaseOffer, FAILURE_TIMEOUT_MS};
 
 impl Leases {
     /// Takes over the promises of the daemon that ran here before.
@@ -56,11 +56,12 @@ impl Leases {
     }
 
     /// Takes the time that all members together owe from the commit token's second rotation. A ring that extends a
-    /// quorate one owes nothing, and a classic ring, which has no `offer`, cannot withhold quorum. The `limit` keeps a
-    /// corrupt value from suspending quorum for days.
-    pub fn agree(&mut self, offer: Option<&LeaseOffer>, limit: Span) {
+    /// quorate one owes nothing, and a classic ring, which has no `offer`, cannot withhold quorum. The promises may come
+    /// from a ring with a longer timeout, so only the highest possible one limits a corrupt value.
+    pub fn agree(&mut self, offer: Option<&LeaseOffer>) {
         let owing = offer.filter(|offer| !offer.extends_quorum);
-        self.owed = owing.map_or(Span::ZERO, |offer| Span::from_millis(offer.owed_ms.into()).min(limit));
+        self.owed =
+            owing.map_or(Span::ZERO, |offer| Span::from_millis(offer.owed_ms.min(2 * FAILURE_TIMEOUT_MS.end()).into()));
     }
 
     /// The adopted ring is installed. It withholds quorum for the time that it owes.
@@ -110,9 +111,10 @@ impl Leases {
     }
 
     /// A member has announced that the promises to absent nodes have expired, or that an operator has overridden them.
-    pub fn end_withholding(&mut self, is_current_ring: bool) {
-        if is_current_ring && self.withholds_until().is_some() {
-            self.promises.settle();
+    /// `members` are those of the ring, unless it has ended meanwhile.
+    pub fn end_withholding(&mut self, members: Option<&[NodeId]>) {
+        if let Some(members) = members.filter(|_| self.withholds_until().is_some()) {
+            self.promises.keep_only(members);
         }
         self.suspension.end_withholding();
     }

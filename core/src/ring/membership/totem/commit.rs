@@ -109,7 +109,9 @@ impl Membership {
     ) -> Option<Transition> {
         token.addrs.get(token.memb_index as usize).filter(|node| **node == call.env.me && !call.installing)?;
         self.adopt(token.ring, &token.addrs, permit, call);
-        let owed = (!self.rule.extends_quorum(&token.addrs)).then(|| self.monitor.leases.owed());
+        // A member that has restarted or moved on may have been on another quorate ring since.
+        let is_intact = self.members.iter().all(|node| self.shares_ring(*node));
+        let owed = (!is_intact || !self.rule.extends_quorum(&token.addrs)).then(|| self.monitor.leases.owed());
         self.negotiation.sign(&mut token, call.env.own_terms(), self.exchange.incarnation, owed);
         self.origin(call).sign(&mut token);
         if !self.is_closed() {
@@ -128,9 +130,7 @@ impl Membership {
         let (transitional, entries) = self.origin(call).transitional(&token);
         self.counters.recovered += 1;
         self.negotiation.conclude(&token);
-        self.monitor
-            .leases
-            .agree(token.lease.as_ref(), self.negotiation.terms.map_or(Span::ZERO, Terms::longest_promise));
+        self.monitor.leases.agree(token.lease.as_ref());
         // The other members make promises to this node before it gets the first regular token. So from now on, its
         // sentinel must be able to report an exit of the daemon to them.
         let orders =
