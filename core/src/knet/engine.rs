@@ -11,7 +11,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::batch::{advance, Batch};
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
-use super::heartbeat::PingThrottle;
+use super::heartbeat::{PingThrottle, SAME_TOKEN_DELAY};
 use super::host::{Arrival, Host};
 use super::link::Link;
 use super::session::Serial;
@@ -56,8 +56,8 @@ pub struct Engine {
     /// The lowest data MTU among the links in use whose MTU is measured or configured. It is `None` until there is such
     /// a link, and keeps its last value when no such link remains.
     measured_mtu: Option<u32>,
-    /// The destination and bytes of the last unicast frame that may have been a token.
-    last_unicast: (NodeId, Vec<u8>),
+    /// The destination and bytes of the last unicast frame that may have been a token, and when it was first sent.
+    last_unicast: (NodeId, Vec<u8>, Instant),
     reassembled: Vec<u8>,
     /// The size of the last probe that [`Engine::poll_control`] returned, in bytes.
     last_probe: u64,
@@ -85,7 +85,7 @@ impl Engine {
             deadline: None,
             data_mtu: settings.overhead.data_mtu(576, false),
             measured_mtu: None,
-            last_unicast: (NodeId(0), Vec::new()),
+            last_unicast: (NodeId(0), Vec::new(), now),
             reassembled: Vec::new(),
             last_probe: 0,
             dropped: DropCounters::default(),
@@ -161,8 +161,13 @@ impl Engine {
         let (broadcast, before) = (to.0 == 0, self.local.seq);
         let status = compression == 0 && is_status(frames.frame(0));
         // A retransmitted token is the first sign of a failed link, so it is sent on all links.
-        let urgent =
-            !broadcast && !status && may_be_token(frames.frame(0), compression) && self.repeats(to, frames.bytes());
+        let urgent = !broadcast
+            && !status
+            && may_be_token(frames.frame(0), compression)
+            && self.repeats(to, frames.bytes(), now);
+        if status || urgent && now.since(self.last_unicast.2) > SAME_TOKEN_DELAY {
+            self.strain(status.then_some(to), now);
+        }
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
         let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
         let (packets, bytes) = batch.size(overhead);
@@ -221,11 +226,19 @@ impl Engine {
         }
     }
 
+    /// Rations the extra pings to one `peer` or to all, because the token is late.
+    #[cold]
+    fn strain(&mut self, peer: Option<NodeId>, now: Instant) {
+        let hosts = self.hosts.iter_mut().filter(|host| peer.is_none_or(|peer| peer == host.node));
+        hosts.flat_map(|host| &mut host.links).for_each(|link| link.heartbeat.ration.on_late_token(now));
+    }
+
     /// Whether `to` and `frame` are the same as in the previous call. Remembers them for the next call.
-    fn repeats(&mut self, to: NodeId, frame: &[u8]) -> bool {
-        let (node, last) = &mut self.last_unicast;
+    fn repeats(&mut self, to: NodeId, frame: &[u8], now: Instant) -> bool {
+        let (node, last, since) = &mut self.last_unicast;
         let same = std::mem::replace(node, to) == to && last == frame;
         frame.clone_into(last);
+        *since = if same { *since } else { now };
         same
     }
 

@@ -11,7 +11,7 @@ use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
 
 /// [`Heartbeat::on_late_token`] calls that are closer together than this belong to the same delay of the token.
-const SAME_TOKEN_DELAY: Span = Span::from_millis(500);
+pub(super) const SAME_TOKEN_DELAY: Span = Span::from_millis(500);
 /// The longest interval between pings on a link that is down while its peer has no *good* link: one that is usable, and
 /// neither suspect nor impaired. In a large cluster, `PingThrottle::early` is added to this interval.
 const SEARCH_INTERVAL: Span = Span::from_millis(1000);
@@ -94,8 +94,8 @@ pub(super) struct Heartbeat {
     failing: bool,
     /// Whether the link gets repeated pings that measure its quality.
     watched: bool,
-    /// Whether the peer has no other good link, so that `ration` applies.
-    is_last: bool,
+    /// Whether `ration` applies, which it does only to the last good link to a peer.
+    is_rationed: bool,
     pub ration: Ration,
     throttle: PingThrottle,
     /// No further early ping is sent before this time. A pong on a link that is down lifts the restriction.
@@ -120,8 +120,8 @@ impl Heartbeat {
     }
 
     /// Starts or stops the repeated pings that measure the link's quality, and sets the throttle for all extra pings.
-    pub fn watch(&mut self, watched: bool, is_last: bool, throttle: PingThrottle) {
-        (self.watched, self.is_last, self.throttle) = (watched, is_last, throttle);
+    pub fn watch(&mut self, watched: bool, is_rationed: bool, throttle: PingThrottle) {
+        (self.watched, self.is_rationed, self.throttle) = (watched, is_rationed, throttle);
     }
 
     /// Whether the link gets repeated pings, because its quality is being measured or a pong is overdue.
@@ -199,17 +199,21 @@ impl Heartbeat {
         settings.ping_interval.min(if self.needed { SEARCH_INTERVAL + self.throttle.early } else { Span(u64::MAX) })
     }
 
-    /// The earliest time for an extra ping or an MTU probe.
-    pub fn next_extra(&self, is_measurement: bool) -> Instant {
+    /// The earliest time for an extra ping.
+    fn next_extra(&self, is_measurement: bool) -> Instant {
         let after_reply = self.last_ping.filter(|_| self.waiting.is_some()).map(|last| last + self.round_trip.latest());
-        match self.is_last {
+        match self.is_rationed {
             true => self.ration.next(is_measurement).max(after_reply.unwrap_or_default()),
             false => Instant(0),
         }
     }
 
     pub fn on_ping_sent(&mut self, settings: &LinkSettings, now: Instant) -> Stamp {
-        if self.is_last && self.last_ping.is_some_and(|last| now < last + self.regular_interval(settings)) {
+        // Regular pings are free, and so are those that only accompany an MTU probe.
+        if self.is_rationed
+            && self.last_ping.is_some_and(|last| now < last + self.regular_interval(settings))
+            && self.next_ping(settings) <= now
+        {
             self.ration.spend(self.is_measuring() && !self.overdue, now);
         }
         if std::mem::take(&mut self.prompted) || self.early_ping && self.up {
@@ -232,11 +236,11 @@ impl Heartbeat {
         // charged with at most one loss for each ping interval without a pong, unless its data shows that it has room.
         let intervals = now.since(std::mem::replace(&mut self.last_pong, now)).0 / settings.ping_interval.0.max(1);
         let most = intervals + self.ration.take_earned();
-        let lost = if self.is_last { most.min(answer.lost.into()) as u32 } else { answer.lost };
+        let lost = if self.is_rationed { most.min(answer.lost.into()) as u32 } else { answer.lost };
         self.waiting = (self.pings.answered() < self.last_ping).then_some(now);
         self.streak = if answer.lost == 0 { self.streak.saturating_add(1) } else { 1 };
         // The score must not keep the last link down once the operator's number of pongs has arrived without a gap.
-        if self.is_last && self.streak > settings.pong_count {
+        if self.is_rationed && self.streak > settings.pong_count {
             self.loss_score = 0;
         }
         self.loss_score = self.loss_score.saturating_sub((pong == Pong::GivenUp).into());

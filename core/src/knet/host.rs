@@ -149,10 +149,11 @@ impl Host {
             // Ping frequently in the grace period, and while the link's quality is undecided. Only frequent pings can
             // distinguish a lossy link from a long queue before the grace period ends.
             let in_grace = unreachable && self.chosen.has(link);
-            let is_last = good.len() == u32::from(good.has(link));
+            let is_strained = link.heartbeat.ration.applies(link.heartbeat.is_up(), now);
+            let is_rationed = is_strained && good.len() == u32::from(good.has(link));
             link.heartbeat.watch(
                 in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()),
-                is_last,
+                is_rationed,
                 local.throttle,
             );
         }

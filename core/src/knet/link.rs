@@ -216,9 +216,7 @@ impl Link {
         let rounds = (all.peers.len().saturating_sub(1) / PEERS_PER_MTU_INTERVAL).max(1);
         let interval = Span(all.pmtud_interval.0.saturating_mul(rounds as u64));
         let deadline = self.pmtu.deadline(interval, self.heartbeat.answered(), self.heartbeat.lost_after());
-        deadline
-            .filter(|_| self.heartbeat.is_up() && all.mtu.is_none())
-            .map(|due| due.max(self.heartbeat.next_extra(false)))
+        deadline.filter(|_| self.heartbeat.is_up() && all.mtu.is_none())
     }
 
     pub fn deadline(&self, all: &Settings) -> Instant {

@@ -165,19 +165,20 @@ fn status() -> Vec<u8> {
 }
 
 #[test]
-fn a_status_frame_arrives_once_over_any_link_in_any_state() {
+fn a_status_frame_arrives_once_and_takes_only_links_that_can_carry_data() {
     for policy in [Policy::Passive, Policy::Active, Policy::RoundRobin] {
-        for (outage_ms, path_mtu) in [(0, [1500; 2]), (0, [0, 1500]), (2000, [0, 1500]), (20_000, [1500, 0])] {
+        for path_mtu in [[1500; 2], [0, 1500]] {
             let mut pair = Pair::new(policy);
-            pair.path_mtu = [0; 2];
-            pair.run(outage_ms);
             pair.path_mtu = path_mtu;
             assert_eq!((pair.send(2, &status()), &pair.delivered), (vec![0, 1], &vec![status()]));
         }
         let mut pair = Pair::new(policy);
-        pair.engines = [0, 1].map(|side| engine(side, policy, pair.now));
-        pair.send(2, &status());
-        assert_eq!(pair.delivered, [status()], "a status frame must arrive even before the first pong");
+        pair.path_mtu = [0; 2];
+        pair.run(20_000);
+        pair.path_mtu = [0, 1500];
+        assert_eq!(pair.send(2, &status()), []);
+        pair.run(50);
+        assert_eq!(pair.send(2, &status()), [1], "the first attempt must have triggered the pings");
     }
 }
 

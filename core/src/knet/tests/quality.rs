@@ -246,6 +246,18 @@ fn a_link_with_moderate_loss_stays_up() {
 }
 
 #[test]
+fn while_the_token_is_late_the_last_link_gets_few_extra_pings() {
+    let mut pair = lossy_pair([30; 2], 1);
+    let pings = |pair: &Pair| pair.engines[0].stats().links[0].2.ping.tx_packets;
+    let before = pings(&pair);
+    for _ in 0..60 {
+        assert!(pair.send(2, &status()).contains(&0));
+        pair.run(1000);
+    }
+    assert!(pings(&pair) - before <= 3 * 60, "{}", pings(&pair) - before);
+}
+
+#[test]
 fn after_a_total_outage_three_pongs_bring_a_link_up() {
     for ms in [2000, 30_000] {
         let mut pair = lossy_pair([100; 2], 1);
@@ -346,12 +358,10 @@ fn pings_per_second(peers: u8, silent: bool) -> usize {
 fn extra_pings_are_throttled_when_there_are_many_peers() {
     // With up to 16 peers, each silent peer gets a ping every 50 ms.
     assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [20, 320]);
-    // Each of the 100 token retransmissions per second triggers a ping to all 16 peers.
-    assert!(pings_per_second(16, false) >= 1500);
     // With 63 silent peers, each gets only one or two pings per second.
     assert!((63..=126).contains(&pings_per_second(63, true)));
-    // A late token triggers pings to help choose among links. A node with more than 16 peers and only one link omits
-    // them, because they would just add load.
+    // A late token triggers pings to help choose among links. With only one link, they would just add load.
+    assert!(pings_per_second(16, false) <= 16);
     assert!(pings_per_second(63, false) <= 63, "a late token must cause no extra pings");
 }
 
