@@ -223,3 +223,25 @@ fn timed_the_sentinel_shares_no_descriptor_with_the_daemon_and_ends_with_it() {
         lab.wait_until("the sentinel is gone", || node.shell("pidof evensong-sentinel || true").is_empty());
     });
 }
+
+#[test]
+fn status_names_each_wait_around_a_restart_and_an_override_ends_it() {
+    let config = Config::default().token(30_000).section("quorum {\n  provider: corosync_votequorum\n}");
+    let Some(lab) = ring(config) else { return };
+    let status_shows = |node: usize, words: &str| {
+        lab.wait_until(words, || lab.node(node).client("evensong").args(["status"]).run().stdout.contains(words));
+    };
+    [3, 2].into_iter().for_each(|node| lab.node(node).kill());
+    status_shows(1, "to return, for at most");
+    lab.node(2).restart();
+    lab.node(3).restart();
+    lab.wait_for_ring(&ALL);
+    lab.split(&[&[1, 2], &[3]]);
+    [1, 2].into_iter().for_each(|node| lab.node(node).kill());
+    [1, 2].into_iter().for_each(|node| lab.node(node).restart());
+    status_shows(2, "No quorum: withheld for");
+    lab.node(2).tool("corosync-quorumtool -e 2");
+    lab.wait_until("node 1 has quorum", || {
+        lab.node(1).client("corosync-quorumtool").args(["-s"]).run().stdout.contains("Yes")
+    });
+}

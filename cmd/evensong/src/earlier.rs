@@ -38,6 +38,7 @@ pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_devic
         ring: 0,
         members: snapshot.nodes.iter().filter(|node| node.member).map(member).collect(),
         votes: info(snapshot.node),
+        withheld: None,
         has_device,
         observed: keys::SUBJECTS.iter().zip(kinds).filter_map(observed).collect(),
     };

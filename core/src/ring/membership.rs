@@ -30,7 +30,7 @@
 //!
 //! [`Membership`] owns the [`State`], and connects four parts:
 //!
-//! | folder | job |
+//! | directory | job |
 //! |---|---|
 //! | `totem` | Gather, commit and recovery form a ring, as in corosync. |
 //! | `lease` | `Leases` has the promises made and held. It permits each ring, and says when quorum may be reported. |

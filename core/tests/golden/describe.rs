@@ -295,6 +295,7 @@ impl Described {
                 self.words(16, &[("nodeid", node.0), ("value", *votes)]);
                 self.number(24, 1, "param", if matches!(message, Message::Expect { .. }) { 1u32 } else { 2 });
             }
+            Message::EndWithholding { .. } => panic!("corosync sends no such message"),
             Message::CancelWait { node } => {
                 self.words(16, &[("nodeid", node.0), ("value", 0)]);
                 self.number(24, 1, "param", 3u32);

@@ -12,7 +12,7 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -93,11 +93,14 @@ impl PromiseRecord {
     /// Records the promises as of now.
     pub fn store(&mut self, promises: Inherited) {
         self.latest = (promises, time_since_boot());
+        // A file that someone has deleted must be created again, or the next daemon would assume a boot.
+        self.file.take_if(|file| file.metadata().is_ok_and(|it| it.nlink() == 0));
         if self.is_in_memory {
             return self.write_latest();
         }
         let (Inherited(promises), written) = (&self.latest.0, &self.written.promises);
-        let is_covered = self.written.since.is_none()
+        let is_covered = self.file.is_some()
+            && self.written.since.is_none()
             && promises.len() == written.len()
             && promises.iter().zip(written).all(|((node, left), (holder, most))| node.0 == *holder && left.0 <= *most);
         if !is_covered {
@@ -199,6 +202,7 @@ mod tests {
             let dir = tempfile::tempdir().expect("a temporary directory");
             let (mut record, _) = start(dir.path());
             record.is_in_memory = is_in_memory;
+            std::fs::remove_file(&record.path).expect("it was created");
             record.store(Inherited((2..9).map(|node| (NodeId(node), LONG)).collect()));
             record.store(Inherited(vec![(NodeId(2), LONG), (NodeId(3), Span(1))]));
             match crashes {

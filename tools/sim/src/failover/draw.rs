@@ -62,6 +62,7 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let mut options = Options { seed, ..options(nodes, rng.one_in(2).then_some(1000)) };
     options.totem.token = rng.pick(&[Some(1000), Some(1000), Some(1000), None]);
     options.totem.token_coefficient = rng.pick(&[None, Some(0)]);
+    options.totem.stall_budget = seed.is_multiple_of(3).then(|| options.totem.failure_timeout.map_or(20_000, |_| 2500));
     options.totem.seqno_unchanged_const = (!rng.one_in(16)).then_some(3);
     options.quorum = rng.pick(&[Rule::Majority, Rule::Majority, Rule::Majority, Rule::None, Rule::draw(seed)]);
     options.link.delay = rng.pick(&[100, 200, 1000]) * MICRO;

@@ -55,7 +55,18 @@ impl Case {
     /// messages that reached all healthy nodes within 0.5 s, the sum of the stalls in milliseconds, and whether a node
     /// was removed.
     fn measure_fault(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
-        let mut world = World::new(self.options(), 0);
+        self.measure_with(self.options(), fault, ms)
+    }
+
+    /// The same with a stall budget of 20 s, or less in proportion to a shorter failure timeout.
+    fn measure_with_budget(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
+        let (mut options, default) = (self.options(), Case { setting: None, ..self }.failure_ms());
+        options.totem.stall_budget = Some((20_000 * self.failure_ms() / default) as u32);
+        self.measure_with(options, fault, ms)
+    }
+
+    fn measure_with(self, options: Options, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
+        let mut world = World::new(options, 0);
         let mut trial = Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).expect("the ring forms");
         trial.inject();
         assert_eq!(trial.world.wrong, None, "{self:?}");
@@ -164,9 +175,17 @@ fn a_stopped_daemon_stays() {
 const FLAP: NodeFault = NodeFault::Flap { off: 4000 * MILLI, on: 4000 * MILLI, direction: Direction::Both };
 
 #[test]
-fn service_continues_while_a_node_flaps() {
+fn without_a_budget_a_flapping_node_stays_and_the_ring_delivers_while_its_link_works() {
+    for case in Case::all().filter(|case| case.setting.is_none() && case.bad == 1) {
+        let (percent, _, is_removed) = case.measure_fault(FLAP, 80_000);
+        assert!(percent >= 50 && !is_removed, "{case:?}: {percent} %");
+    }
+}
+
+#[test]
+fn with_a_budget_service_continues_while_a_node_flaps() {
     for case in Case::all() {
-        let (percent, ..) = case.measure_fault(FLAP, 300_000);
+        let (percent, ..) = case.measure_with_budget(FLAP, 300_000);
         assert!(percent >= if case.setting.is_some() { 90 } else { 80 }, "{case:?}: {percent} %");
     }
 }
@@ -175,8 +194,9 @@ fn service_continues_while_a_node_flaps() {
 const LARGE: Case = Case { nodes: 64, setting: None, bad: 1 };
 
 #[test]
-fn a_large_ring_removes_a_node_that_flaps() {
+fn with_a_budget_a_large_ring_removes_a_node_that_flaps() {
     let mut options = LARGE.options();
+    options.totem.stall_budget = Some(20_000 * 30_000 / 6600);
     options.totem.token_coefficient = Some(0);
     options.totem.failure_timeout = Some(30_000);
     let mut scenario = Scenario::with(options);
@@ -243,10 +263,10 @@ fn service_continues_while_a_node_receives_nothing() {
 }
 
 #[test]
-fn a_lasting_fault_stalls_the_ring_for_at_most_45_seconds_in_ten_minutes() {
+fn with_a_budget_a_lasting_fault_stalls_the_ring_for_at_most_45_seconds_in_ten_minutes() {
     for case in Case::all().filter(|case| case.nodes == 3) {
         for fault in [FLAP, NodeFault::Loss(80, Direction::Both), NodeFault::Loss(95, Direction::In)] {
-            let (_, stalls, _) = case.measure_fault(fault, 600_000);
+            let (_, stalls, _) = case.measure_with_budget(fault, 600_000);
             assert!(stalls <= 45_000, "{case:?}, {fault:?}: {stalls} ms");
         }
     }

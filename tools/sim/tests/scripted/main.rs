@@ -16,5 +16,6 @@ mod replay;
 mod restarts;
 mod second_faults;
 mod seeds;
+mod tolerance;
 mod traffic;
 mod wrap;

@@ -170,7 +170,7 @@ impl Candidacy {
     pub fn on_answer(&mut self, is_reply: bool, path: &Contact, terms: Terms, now: Instant) {
         self.delay = path.delay();
         let lasted = self.contact(now);
-        if self.contact.is_none_or(|(_, last)| now.since(last) > terms.stall_limit / 4 + self.slack) {
+        if self.contact.is_none_or(|(_, last)| now.since(last) > GAP.max(terms.stall_limit / 4) + self.slack) {
             self.awoke = now;
         }
         // A node that wakes up answers all old requests at once. That covers at most half of a probation: if it runs

@@ -18,6 +18,7 @@ use crate::ring::membership::cause::Cause;
 use crate::ring::membership::totem::state::{Demand, State};
 use crate::ring::membership::Membership;
 use crate::ring::notices;
+use crate::ring::timer::Jitter;
 use crate::time::{Instant, Span};
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Incarnation, Mark, Status};
@@ -297,7 +298,11 @@ impl Membership {
     pub(in crate::ring) fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (env, now, rank) = (call.env, call.env.now, self.rank());
         if self.admission.merge.is_some() || self.peers.iter().any(|(_, peer)| peer.candidacy.is_polled(now)) {
-            self.admission.timer.set(now + PERIOD);
+            // Requests at fixed intervals could all fall into the outages of a link that flaps.
+            let is_lossy =
+                self.peers.iter().any(|(_, it)| it.candidacy.is_polled(now) && it.contact.backoff > Span::ZERO);
+            let period = if is_lossy { PERIOD / 8 + Jitter::new(now.0).below(PERIOD * 7 / 4) } else { PERIOD };
+            self.admission.timer.set(now + period);
         }
         for node in self.peers.take_due(self.members.len(), self.peers.host(rank, now), now) {
             self.request_status(node, call);
