@@ -374,13 +374,17 @@ impl Leases {
     }
 
     /// Rejects a member. Returns whether it was still active.
-    pub fn reject(&mut self, node: NodeId, cause: Cause) -> bool {
+    pub fn reject(&mut self, node: NodeId, cause: Cause, now: Instant) -> bool {
         self.update();
         let Some(member) = self.members.get_mut(&node) else { return false };
         self.promises.stop_renewing(node);
         if cause.releases() {
             member.released = true;
             self.promises.release(node, member.incarnation, u64::MAX);
+        }
+        // That member waits for this node to step down, so relying on the rest of its promise would only prolong the gap.
+        if cause == Cause::RejectsThisNode {
+            member.lease_until = member.lease_until.min(now);
         }
         let was_active = member.rejected.is_none();
         // A known exit replaces any earlier suspicion as the cause. The sentinel also reports a daemon that has left.

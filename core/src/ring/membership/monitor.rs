@@ -163,7 +163,7 @@ impl Monitor {
     /// Rejects a member, and logs why.
     pub fn reject(&mut self, node: NodeId, cause: Cause, now: Instant, outputs: &mut Outputs) {
         let is_first = !self.leases.has_rejected();
-        if !self.leases.reject(node, cause) {
+        if !self.leases.reject(node, cause, now) {
             return;
         }
         let is_sudden = self.leases.terms.is_some_and(|terms| now.since(self.stalls.progress()) < terms.timeout / 4);

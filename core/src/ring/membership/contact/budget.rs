@@ -41,8 +41,10 @@ pub struct Budget {
     is_exhausted: bool,
     /// The node's probation; zero while it is a member.
     wait: Span,
-    /// When the node was last removed, if it had stayed only briefly.
+    /// When the node was last removed.
     removed: Option<Instant>,
+    /// How many of its returns in a row have lasted only briefly.
+    brief_returns: u32,
     /// The probation of a node that flaps, and until when it applies.
     damping: (Span, Instant),
 }
@@ -76,12 +78,12 @@ impl Budget {
     /// Records that the node was removed after it had been a working member for the time `stayed`.
     ///
     /// Each return of a node that flaps costs the others a gap. If its link works for less than libknet's `link_up`
-    /// time, corosync would rarely take it back. After two such stays, its probation is therefore that time too. It
+    /// time, corosync would rarely take it back. After two such returns, its probation is therefore that time too. It
     /// later falls by a third, to the least that libknet can take, so that the node returns if it ever would there.
     pub fn on_loss(&mut self, stayed: Span, link_up: Span, now: Instant) {
-        let before = std::mem::replace(&mut self.removed, (stayed < link_up).then_some(now));
-        let flaps = stayed < link_up && before.is_some_and(|at| now.since(at) < REMEMBERED);
-        self.damping = if flaps { (link_up, now + link_up * 5) } else { Default::default() };
+        let has_returned = self.removed.replace(now).is_some_and(|at| now.since(at) < REMEMBERED);
+        self.brief_returns = if has_returned && stayed < link_up { self.brief_returns + 1 } else { 0 };
+        self.damping = if self.brief_returns >= 2 { (link_up, now + link_up * 5) } else { Default::default() };
     }
 
     pub fn on_admission(&mut self) {
@@ -137,6 +139,18 @@ mod tests {
     #[test]
     fn case_vm_5_the_short_stalls_that_follow_two_pauses_remove_nobody() {
         assert_eq!(exhausted_at(&[(5000, 17_000), (50, 700), (5000, 17_000), (50, 700)]), None);
+    }
+
+    #[test]
+    fn a_node_waits_as_long_as_libknet_after_two_brief_returns() {
+        let (mut budget, ms) = (Budget::default(), Span::from_millis);
+        let waits = [(10, 500), (20, 500), (30, 500), (40, 4000)].map(|(second, stayed)| {
+            let now = Instant(0) + ms(second * 1000);
+            budget.on_loss(ms(stayed), ms(3000), now);
+            budget.on_removal(true);
+            [0, 20_000, 200_000].map(|later| budget.wait(now + ms(later)).as_millis())
+        });
+        assert_eq!(waits, [[1000; 3], [1000; 3], [3000, 2000, 1000], [1000; 3]]);
     }
 
     #[test]

@@ -38,6 +38,8 @@ pub struct Visits {
     /// The last productive visit: this node had all frames and no safe message was stuck, or it could deliver more
     /// frames after a rotation that was not late.
     productive: Instant,
+    /// The newest frame at the first visit after a stall, until this node can deliver it.
+    backlog: Option<Seq>,
     promised: Instant,
     renewed: Option<Instant>,
 }
@@ -55,11 +57,15 @@ impl Visits {
         let previous = self.last.unwrap_or(visit);
         let (has_all, has_advanced) = (reach.received == token.seq, reach.deliverable != previous.deliverable);
         let is_complete = has_all && (has_advanced || previous.sent.is_up_to(reach.deliverable));
+        // A stall is over only when the messages that have waited for it are delivered, and not just some earlier frame.
+        self.backlog.take_if(|seq| seq.is_up_to(reach.deliverable));
+        let has_advanced = has_advanced && self.backlog.is_none();
         if previous.has_promised && token.withholder == NodeId(0) {
             self.renewed = Some(previous.at);
         }
         if now.since(self.productive) > PROMPT {
             token.withholder = me;
+            self.backlog.get_or_insert(token.seq);
             // If delivery is up to date or has advanced, count the promise from the previous visit. A ring that still
             // delivers then survives even if all its rotations are late.
             if is_complete || has_advanced {
