@@ -186,3 +186,18 @@ pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
     let (bounds, outages) = (run.bounds(stall.end), run.conditions.spans(stall.clone(), is_cut));
     length(stall) < bounds.failure && outages.iter().any(|outage| length(stall) <= length(outage) + bounds.at_once())
 }
+
+/// By how much the service may fall short of corosync's under random loss. The failure timeout counts from the last
+/// delivery, and the retransmissions that give full service beside moderate loss also let a few tokens pass under heavy
+/// loss. The stalls between those may total one failure timeout.
+///
+/// Scenario: `token-passes-under-heavy-loss`.
+pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Duration {
+    let is_lossy = |state: &State| {
+        run.cluster.all().pairs().any(|(one, other)| (1..100).contains(&state.loss_between(one, other)))
+    };
+    let failure = run.cluster.failure();
+    let counts =
+        |stall: &&Period| length(stall) < failure && run.conditions.during((*stall).clone()).iter().any(is_lossy);
+    stalls.iter().filter(counts).map(length).sum::<Duration>().min(failure)
+}

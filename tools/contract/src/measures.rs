@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::bounds::{Cause, AT_ONCE};
 use crate::exceptions::{
-    either_end, fault_count, is_removed_again, keeps_a_flapping_node, promises_end, resume_grace_end, step_down_time,
-    yields_to_a_silent_node,
+    either_end, fault_count, is_removed_again, keeps_a_flapping_node, promises_end, resume_grace_end,
+    stalls_before_the_timeout, step_down_time, yields_to_a_silent_node,
 };
 use crate::history::{History, View, PROBE_INTERVAL};
 use crate::nodes::Nodes;
@@ -142,7 +142,7 @@ fn service(run: &Run<'_>) -> Measure {
         true => length(stall),
         false => PROBE_INTERVAL + extra_timeout(run) + step_down_time(run, stall),
     });
-    Measure::of_time(total(&stalls), AT_ONCE + allowances.sum())
+    Measure::of_time(total(&stalls), AT_ONCE + stalls_before_the_timeout(run, &stalls) + allowances.sum())
 }
 
 /// By how much the failure timeout exceeds corosync's. An operator who sets it so high asks for longer waits.
