@@ -13,8 +13,8 @@ use crate::target::Build;
 pub const VICTIM: usize = 2;
 /// The second node of [`Case::TwoSilent`].
 const SECOND_VICTIM: usize = 3;
-/// The factor by which the flapping case is observed for longer than the others. evensong removes a flapping node only
-/// after that node has caused enough stalls, which takes several outages.
+/// The factor by which the flapping case is observed for longer than the others. A stall budget removes a flapping node
+/// only after that node has caused enough stalls, which takes several outages.
 const FLAPPING_WINDOWS: f64 = 5.0;
 /// The minimum observation time, in seconds, for the goal of the flapping case to apply.
 const FLAPPING_SECONDS: f64 = 300.0;
@@ -83,6 +83,8 @@ pub enum Variant {
     Default,
     /// With `failure_timeout_ms: 1000`.
     Short,
+    /// With `stall_budget_ms: 20000`. Only the flapping case uses it.
+    Budget,
 }
 
 /// The cluster that a fault is applied to: its size, and its daemon with the settings.
@@ -107,14 +109,16 @@ impl Ring {
             Variant::Corosync => "corosync",
             Variant::Default => "defaults",
             Variant::Short => "1 s timeout",
+            Variant::Budget => "stall budget",
         };
         format!("{} nodes, {setting}", self.nodes)
     }
 
-    /// Encrypted knet with all timers at their defaults, except for the failure timeout of `Variant::Short`.
+    /// Encrypted knet with all timers at their defaults, except for the setting of the variant.
     pub fn cluster(self) -> Cluster {
         Cluster {
             failure_timeout: (self.variant == Variant::Short).then_some(SHORT_TIMEOUT),
+            stall_budget: self.variant == Variant::Budget,
             ..Cluster::new(self.nodes)
         }
     }
@@ -179,7 +183,7 @@ impl Case {
 
     /// The goal, for a section that measures service for `window` seconds.
     pub fn goal(self, ring: Ring, window: f64) -> Goal {
-        let (bounds, short) = (ring.cluster().bounds(), ring.variant == Variant::Short);
+        let bounds = ring.cluster().bounds();
         let gap = bounds.gap(Cause::Silence).as_secs_f64();
         match self {
             Case::Killed => within(bounds.gap(Cause::Crash)),
@@ -187,7 +191,9 @@ impl Case {
             Case::TwoSilent => within(bounds.expiry() + APART),
             Case::ShortCut | Case::Stopped => Goal::Never,
             Case::Flapping if self.window(window) < FLAPPING_SECONDS => Goal::None,
-            Case::Flapping => Goal::ValueAtLeast(if short { 90.0 } else { 80.0 }),
+            Case::Flapping if ring.variant == Variant::Budget => Goal::ValueAtLeast(80.0),
+            // Without a budget the node stays, and the ring must deliver while its link works, which is half of the time.
+            Case::Flapping => Goal::ValueAtLeast(50.0),
             Case::Lossy => Goal::ValueAtLeast(95.0),
             // Delivery may stop for the failure timeout plus 2 s. The probes in the rest of the window must be on time.
             Case::Deaf => Goal::ValueAtLeast(((1.0 - gap / window).max(0.0) * 1000.0).round() / 10.0),
@@ -201,7 +207,7 @@ impl Case {
         match (self, ring.variant) {
             (Case::Idle, _) | (_, Variant::Corosync) => 0.0,
             (Case::Stopped, Variant::Short) if ring.nodes > 3 => ring.stop(),
-            (Case::Killed | Case::Stopped | Case::Lossy, _) | (_, Variant::Default) => 0.5,
+            (Case::Killed | Case::Stopped | Case::Lossy, _) | (_, Variant::Default | Variant::Budget) => 0.5,
             (Case::TwoSilent, Variant::Short) => 2.5,
             (_, Variant::Short) => 1.5,
         }
@@ -257,7 +263,8 @@ mod tests {
         let goals = |case: Case| rings.map(|(nodes, variant)| case.goal(Ring { nodes, variant }, 60.0));
         assert_eq!(goals(Case::Silent), [8.53, 27.12, 1.5].map(Goal::ValueAtMost));
         assert_eq!(goals(Case::TwoSilent), [9.53, 28.12, 2.5].map(Goal::ValueAtMost));
-        assert_eq!(goals(Case::Flapping), [80.0, 80.0, 90.0].map(Goal::ValueAtLeast));
+        assert_eq!(goals(Case::Flapping), [Goal::ValueAtLeast(50.0); 3]);
+        assert_eq!(Case::Flapping.goal(Ring { nodes: 3, variant: Variant::Budget }, 60.0), Goal::ValueAtLeast(80.0));
         assert_eq!(goals(Case::Deaf), [83.3, 52.3, 95.0].map(Goal::ValueAtLeast));
     }
 }

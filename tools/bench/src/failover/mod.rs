@@ -98,6 +98,7 @@ fn plans(session: &Session, sizes: &[usize], cases: &[Case], report: &mut Report
             if session.begin_case(&format!("{nodes} nodes, {}", case.name()), nodes, report) {
                 let variants = [Variant::Corosync, Variant::Default, Variant::Short];
                 plans.extend(variants.map(|variant| (Ring { nodes, variant }, case)));
+                plans.extend((case == Case::Flapping).then_some((Ring { nodes, variant: Variant::Budget }, case)));
             }
         }
     }
