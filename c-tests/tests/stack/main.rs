@@ -6,6 +6,7 @@ mod device;
 mod fencing;
 mod others;
 mod pacemaker;
+mod returns;
 mod rust;
 
 use std::path::Path;
