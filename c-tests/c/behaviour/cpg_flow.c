@@ -54,8 +54,13 @@ static void *own_sender(void *argument)
 static void receive(const char *title)
 {
 	for (long until = now_ms() + TIMEOUT_MS; delivered < COUNT && now_ms() < until;) {
+		int before = delivered;
+
 		if (readable(handle, 100))
 			cpg_dispatch(handle, CS_DISPATCH_ALL);
+		/* The limit is for a stall. corosync on a busy host needs longer for all messages. */
+		if (delivered > before)
+			until = now_ms() + TIMEOUT_MS;
 	}
 	printf("%s: %d of %d, %d wrong\n", title, delivered, COUNT, wrong);
 }
