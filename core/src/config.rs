@@ -241,7 +241,10 @@ impl TotemConfig {
             merge: ms(or(options.merge, 200)),
             token_warning: options.token_warning.unwrap_or(75),
             fail_recv_const: or(options.fail_recv_const, 2500),
-            fail_recv_time: ms(or(options.fail_recv_timeout, token.min(unscaled.max(failure::COEFFICIENT_CAP_MS)))),
+            fail_recv_time: options
+                .fail_recv_timeout
+                .filter(|it| *it != 0)
+                .map_or(failure.fail_recv_time(ms(token)), ms),
             seqno_unchanged_const: or(options.seqno_unchanged_const, 30),
             miss_count_const: or(options.miss_count_const, 5),
             window_size: or(options.window_size, WINDOW_SIZE),

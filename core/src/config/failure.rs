@@ -6,7 +6,7 @@ pub use crate::wire::commit::FAILURE_TIMEOUT_MS;
 
 /// `token_coefficient` does not raise the default timeout above this, so that a large cluster recovers before a
 /// watchdog of 60 s expires.
-pub(super) const COEFFICIENT_CAP_MS: u32 = 30_000;
+const COEFFICIENT_CAP_MS: u32 = 30_000;
 
 /// The time after which the arbiter, corosync-qnetd, drops a silent client.
 const ARBITER_TIMEOUT: Span = Span::from_millis(12_000);
@@ -57,6 +57,12 @@ impl FailureConfig {
         FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget, link_up, settings }
     }
 
+    /// The default of `evensong.fail_recv_timeout_ms`. A node that loses only data gets about as long as one that is
+    /// cut off altogether, and at least the `token` timeout. As for the failure timeout, the coefficient has a cap.
+    pub(super) fn fail_recv_time(self, token: Span) -> Span {
+        token.min(self.token.max(Span::from_millis(COEFFICIENT_CAP_MS.into()))).max(self.timeout / 8 * 7)
+    }
+
     /// Adapts the failure timeout to a quorum device. When a node falls silent, a new ring forms after the failure
     /// timeout, and then waits for the device for up to `sync_timeout_ms`. That wait must not end before corosync-qnetd
     /// has dropped the silent node. So the failure timeout is raised until it and `sync_timeout_ms` add up to
@@ -87,11 +93,11 @@ mod tests {
     }
 
     #[test]
-    fn the_wait_for_a_missing_frame_has_the_same_cap() {
+    fn the_wait_for_a_missing_frame_follows_the_failure_timeout_and_has_the_same_cap() {
         let wait = |token, nodes| {
             TotemConfig::derive(&TotemOptions { token, ..TotemOptions::default() }, nodes).fail_recv_time.as_millis()
         };
-        assert_eq!([wait(None, 3), wait(None, 128), wait(Some(40_000), 128)], [3650, 30_000, 40_000]);
+        assert_eq!([wait(None, 3), wait(None, 128), wait(Some(40_000), 128)], [7026, 30_000, 77_000]);
     }
 
     /// The failure timeout and the device's `sync_timeout` must add up to at least 12 s. But the failure timeout is not

@@ -239,6 +239,7 @@ mod tests {
     /// `period`th. Stalled rotations take 4 ms.
     fn rotate(member: NodeId, visits: u32, period: u32, rotation: Span) -> Vec<(u64, Suspicion)> {
         let (mut detector, mut env) = (FailureDetector::default(), at(0));
+        env.config.fail_recv_time = Span::from_millis(3000);
         let visit = |visit| {
             env.now = env.now.after(if detector.is_stalled() { Span::from_millis(4) } else { rotation });
             let suspicion = detector.on_visit((visit % period != 0).then_some(member), &env);
@@ -254,8 +255,8 @@ mod tests {
         assert_eq!(rotate(PEER, 1000, 40, Span::from_millis(100)), []);
     }
 
-    /// The stall is confirmed after `CONFIRM_AFTER`, and the node fails to receive after the default `fail_recv_time`
-    /// of 3 s. By then it has had 201 rotations of 0.1 ms and 745 paced ones of 4 ms.
+    /// The stall is confirmed after `CONFIRM_AFTER`, and the node fails to receive after a `fail_recv_time` of 3 s.
+    /// By then it has had 201 rotations of 0.1 ms and 745 paced ones of 4 ms.
     #[test]
     fn a_stall_is_reported_once_and_pacing_does_not_delay_the_failure_to_receive() {
         let me = at(0).me;

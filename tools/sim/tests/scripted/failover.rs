@@ -282,7 +282,11 @@ fn only_the_node_whose_large_frames_are_lost_is_removed() {
         // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
         scenario.world.network.set_cut(0, 0, true);
         (0..3).for_each(|host| scenario.world.network.link_mut(case.bad, host).long_late = Some((500, u64::MAX / 4)));
-        scenario.wait_for_members(2, &others, 4000);
+        // The node gets as long as for a total cut, and at least the token timeout.
+        let tolerated = if case.setting.is_none() { 6000 } else { 3000 };
+        scenario.run(tolerated);
+        assert_eq!(scenario.rings(2), rings, "{case:?}");
+        scenario.wait_for_members(2, &others, case.failure_ms().max(4000) - tolerated);
         scenario.run(20_000);
         assert_eq!((scenario.members(2), scenario.rings(2)), (others.to_vec(), rings + 1), "{case:?}");
     }
