@@ -231,7 +231,7 @@ fn status_names_each_wait_around_a_restart_and_an_override_ends_it() {
     let status_shows = |node: usize, words: &str| {
         lab.wait_until(words, || lab.node(node).client("evensong").args(["status"]).run().stdout.contains(words));
     };
-    [3, 2].into_iter().for_each(|node| lab.node(node).kill());
+    [3, 2].into_iter().for_each(|node| lab.node(node).signal(Signal::SIGKILL));
     status_shows(1, "to return, for at most");
     lab.node(2).restart();
     lab.node(3).restart();

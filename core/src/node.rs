@@ -329,7 +329,7 @@ impl Node {
             self.shared.ring.membership_mut().set_sync_wait(wait);
         }
         self.shared.ring.tick(self.shared.now, &mut self.shared.outputs);
-        if self.shared.ring.membership_mut().take_withholding_due(self.shared.config.node) {
+        if self.shared.ring.membership_mut().take_withholding_due() {
             self.control
                 .call(&mut self.shared, |registry, context| registry.instance::<Votequorum>().end_withholding(context));
         }

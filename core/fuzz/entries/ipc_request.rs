@@ -175,11 +175,11 @@ impl Run {
         let mut replies = 0;
         let mut encoded = Vec::new();
         while let Some(output) = self.node.poll_output() {
+            encoded.clear();
             let to = match output {
                 Output::Reply { client, reply } => {
                     assert_eq!(Some(client), synchronous, "a reply went to a client that awaits none");
                     replies += 1;
-                    encoded.clear();
                     reply::encode(&reply, 1, &mut encoded);
                     assert!(encoded.len() <= REPLY_SIZE as usize, "the reply does not fit");
                     client
@@ -197,7 +197,6 @@ impl Run {
                     to
                 }
                 Output::CpgConfchg { to, change } => {
-                    encoded.clear();
                     event::encode_cpg_confchg(&change, &mut encoded);
                     self.check_members(to, &change);
                     if synchronous == Some(to) && !change.left.is_empty() {
@@ -207,12 +206,10 @@ impl Run {
                     to
                 }
                 Output::CpgTotemConfchg { to, change } | Output::EvsConfchg { to, change } => {
-                    encoded.clear();
                     event::encode_totem_confchg(&change, &mut encoded);
                     to
                 }
                 Output::ControlEvent { to, event } => {
-                    encoded.clear();
                     event.write_fields(&mut Writer::new(&mut encoded, Order::NATIVE));
                     to
                 }

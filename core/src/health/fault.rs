@@ -114,7 +114,7 @@ impl Fault {
             ),
             Fault::Withheld(remaining) => (
                 format!("withheld for {} s more, because an absent node may still count on a vote of this ring", seconds(*remaining)),
-                "No action is needed: quorum comes after that time, or as soon as all nodes have joined",
+                "No action is needed: the wait ends by itself, or as soon as all nodes have joined",
             ),
             Fault::Unresponsive { nodes: silent, remaining } => (
                 format!("The token is overdue, waiting for {} ({} s left)", nodes(silent), seconds(*remaining)),

@@ -184,7 +184,7 @@ impl Engine {
             }
             // A status frame shows that the token is late.
             for link in host.links.iter_mut().filter(|_| status) {
-                if !link.heartbeat.is_failing() && !(skips_early_pings && link.heartbeat.is_up()) {
+                if !(link.heartbeat.is_failing() || skips_early_pings && link.heartbeat.is_up()) {
                     link.heartbeat.on_late_token(now);
                     self.deadline = self.deadline.min(Some(link.deadline(&self.local.settings).max(now)));
                 }

@@ -255,12 +255,12 @@ impl Membership {
         self.peers.is_strict = self.admission.is_protected && !self.rule.lacks_quorum();
     }
 
-    /// Returns true once when this node, as the representative, must announce that the ring has withheld quorum for
-    /// long enough. The timers of the members differ, and a client must not get a message that another has sent with
-    /// quorum before it has quorum itself.
+    /// Returns true once when this node must announce that the ring has withheld quorum for long enough. The first
+    /// announcement counts for all members: their timers differ, and a client must not get a message that another has
+    /// sent with quorum before it has quorum itself.
     #[inline]
-    pub fn take_withholding_due(&mut self, me: NodeId) -> bool {
-        self.monitor.leases.take_withholding_due() && self.installed.rep == me
+    pub fn take_withholding_due(&mut self) -> bool {
+        self.monitor.leases.take_withholding_due()
     }
 
     /// Such an announcement was delivered. `ring` has the low bits of its ring's sequence number.

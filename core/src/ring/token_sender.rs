@@ -22,8 +22,8 @@ const QUICK_ROTATIONS: u64 = 4;
 const QUICK_MIN: Span = Span::from_millis(2);
 /// The wait while the rotation time is unknown.
 const QUICK_START: Span = Span::from_millis(100);
-/// So many retransmissions overcome random loss. If they fail on a path that also loses status requests, its packet rate
-/// may be limited, and only a pause lets the next visit's frames pass.
+/// So many retransmissions overcome random loss. If they fail on a path that also loses status requests, its packet
+/// rate may be limited, and only a pause lets the next visit's frames pass.
 const EAGER_RETRIES: u32 = 4;
 
 /// What may delay the token.

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | proof that the daemon has ended | `Ended`, `Left` |
 //! | an expired timeout of the operator | `Silent`, `Outvoted`, `StallLimit`, `Resigned` |
-//! | another node's decision on one of those grounds | `MovedOn`, `Reported`, `RejectsThisNode`, `Conflict`, `Omitted` |
+//! | a peer's decision on those grounds | `MovedOn`, `Reported`, `RejectsThisNode`, `Conflict`, `Omitted` |
 //! | a setting | `StallBudget` |
 //!
 //! The terms promise, lease and sentinel are defined in the parent module.

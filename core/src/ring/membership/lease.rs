@@ -382,7 +382,8 @@ impl Leases {
             member.released = true;
             self.promises.release(node, member.incarnation, u64::MAX);
         }
-        // That member waits for this node to step down, so relying on the rest of its promise would only prolong the gap.
+        // That member waits for this node to step down, so relying on the rest of its promise would only prolong the
+        // gap.
         if cause == Cause::RejectsThisNode {
             member.lease_until = member.lease_until.min(now);
         }

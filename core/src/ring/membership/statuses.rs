@@ -80,8 +80,9 @@ impl Membership {
         let (&Env { me, now, .. }, has) = (call.env, |flag: u16| status.flags & flag != 0);
         let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
         // A node that has settled on a ring without this one no longer needs this node's promise, even if the frame is
-        // not fresh.
-        let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
+        // not fresh. Nor does a single node that only waits for a device which could make it quorate.
+        let stands_alone = has(flag::DEVICE) && status.members == [from] && self.rule.could_be_quorate(&[from]);
+        let moved_on = (has(flag::SETTLED) || stands_alone) && is_foreign && !status.members.contains(&me);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
         let terms = self.exchange_terms(call.env);
         let (is_member, peer) = (self.watches(from), self.peers.entry(from));

@@ -192,7 +192,8 @@ impl Case {
             Case::ShortCut | Case::Stopped => Goal::Never,
             Case::Flapping if self.window(window) < FLAPPING_SECONDS => Goal::None,
             Case::Flapping if ring.variant == Variant::Budget => Goal::ValueAtLeast(80.0),
-            // Without a budget the node stays, and the ring must deliver while its link works, which is half of the time.
+            // Without a budget the node stays, and the ring must deliver while its link works, which is half of the
+            // time.
             Case::Flapping => Goal::ValueAtLeast(50.0),
             Case::Lossy => Goal::ValueAtLeast(95.0),
             // Delivery may stop for the failure timeout plus 2 s. The probes in the rest of the window must be on time.

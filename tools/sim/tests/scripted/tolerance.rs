@@ -9,7 +9,7 @@ fn outcome(disturbance: &str) -> [bool; 2] {
         parse(&format!("nodes 3\nat 0: {disturbance}\nat 60: cut 3 - * for 16\nend at 136")).expect("it is valid");
     let history = Player { is_idle: true, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
     assert_eq!(history.broken, None);
-    let stays = history.first_departure().is_some_and(|(at, ..)| at.as_secs() >= 60);
+    let stays = history.records[0].departures.first().is_some_and(|(at, ..)| at.as_secs() >= 60);
     [stays, history.records[0].views.iter().any(|view| view.at.as_secs() >= 76 && view.members.len() == 3)]
 }
 

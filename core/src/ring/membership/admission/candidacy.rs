@@ -3,8 +3,8 @@
 //! A foreign node is *running* if there was any recent sign of it, and *in contact* if it keeps answering this node's
 //! status requests. `admission` uses this evidence to decide which rings merge. Before a node that was removed is
 //! readmitted, it must answer the requests of a *probation* period. Late answers count, because a path that only delays
-//! packets can carry the ring. Two unanswered requests cancel one answer, so a node stays out if it misses more than two
-//! thirds of them.
+//! packets can carry the ring. Two unanswered requests cancel one answer, so a node stays out if it misses more than
+//! two thirds of them.
 
 use std::cmp::Reverse;
 

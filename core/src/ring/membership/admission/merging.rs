@@ -262,7 +262,8 @@ impl Membership {
         let keeps_threshold = self.rule.counts_absent_nodes() || members.iter().all(|node| self.members.contains(node));
         let suffices = members.len() > hosts.len() && keeps_threshold && self.rule.could_be_quorate(&members);
         // Unless quorum is about to end, there is time to wait for the whole ring of each guest. Former members return
-        // together: one that is left out could be fenced, and the others would withhold quorum for their promises to it.
+        // together: one that is left out could be fenced, and the others would withhold quorum for their promises to
+        // it.
         let former = self.monitor.leases.nodes(|member| member.rejected.is_some());
         let has_former = is_viable || former.iter().any(|node| members.contains(node));
         let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);

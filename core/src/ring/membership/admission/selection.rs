@@ -137,11 +137,11 @@ impl Peers {
         guests
     }
 
-    /// Selects candidates regardless of probation: those whose own ring is settled and that reach these `hosts` and
-    /// each other.
+    /// Selects candidates regardless of probation: those whose own ring is settled or only waits for its device, and
+    /// that reach these `hosts` and each other.
     pub fn select_at_once(&self, hosts: &[NodeId], now: Instant) -> Vec<NodeId> {
         let mut guests: Vec<NodeId> = Vec::new();
-        for node in self.nodes(|_, it| it.says(flag::SETTLED, now) && it.hears_all(hosts, now)) {
+        for node in self.nodes(|_, it| it.says(flag::SETTLED | flag::DEVICE, now) && it.hears_all(hosts, now)) {
             guests.extend(self.fits(node, &guests, now).then_some(node));
         }
         guests

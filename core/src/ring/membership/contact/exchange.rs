@@ -58,8 +58,8 @@ pub struct Contact {
     asked: Instant,
     /// The requests since the last reply.
     unanswered: u32,
-    /// The least time until a request is repeated on a path that loses some of them. The cause may be a limit on the packet
-    /// rate, and requests must then leave room for the token.
+    /// The least time until a request is repeated on a path that loses some of them. The cause may be a limit on the
+    /// packet rate, and requests must then leave room for the token.
     pub backoff: Span,
     /// The longer of the backoff and the round trip, up to `BACKOFF_TICKS`.
     spacing: Span,

@@ -56,8 +56,8 @@ impl Leases {
     }
 
     /// Takes the time that all members together owe from the commit token's second rotation. A ring that extends a
-    /// quorate one owes nothing, and a classic ring, which has no `offer`, cannot withhold quorum. The promises may come
-    /// from a ring with a longer timeout, so only the highest possible one limits a corrupt value.
+    /// quorate one owes nothing, and a classic ring, which has no `offer`, cannot withhold quorum. The promises may
+    /// come from a ring with a longer timeout, so only the highest possible one limits a corrupt value.
     pub fn agree(&mut self, offer: Option<&LeaseOffer>) {
         let owing = offer.filter(|offer| !offer.extends_quorum);
         self.owed =

@@ -57,7 +57,8 @@ impl Visits {
         let previous = self.last.unwrap_or(visit);
         let (has_all, has_advanced) = (reach.received == token.seq, reach.deliverable != previous.deliverable);
         let is_complete = has_all && (has_advanced || previous.sent.is_up_to(reach.deliverable));
-        // A stall is over only when the messages that have waited for it are delivered, and not just some earlier frame.
+        // A stall is over only when the messages that have waited for it are delivered, and not just some earlier
+        // frame.
         self.backlog.take_if(|seq| seq.is_up_to(reach.deliverable));
         let has_advanced = has_advanced && self.backlog.is_none();
         if previous.has_promised && token.withholder == NodeId(0) {

@@ -44,8 +44,9 @@ impl Membership {
             self.peers.suspect_paths(&if member == me { self.view().members.to_vec() } else { vec![member] });
         }
         if call.stalled.is_some() && !self.negotiation.is_leased && env.rules.on(Mutation::CalmGather) {
-            // A classic ring cannot test a path before a merge. Without a pause as long as corosync's membership change, a
-            // path that drops large packets would break the ring several times as often as among corosync nodes.
+            // A classic ring cannot test a path before a merge. Without a pause as long as corosync's membership
+            // change, a path that drops large packets would break the ring several times as often as among corosync
+            // nodes.
             self.backs_off_until = now + env.config.token + env.config.consensus;
         }
         if let (State::Commit(members), true) = (&self.state, self.is_slow(env)) {
