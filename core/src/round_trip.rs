@@ -16,6 +16,10 @@ impl RoundTrip {
         (self.latest, self.peak) = (sample, sample.max(self.peak - self.peak / 8));
     }
 
+    pub fn forget_peak(&mut self) {
+        self.peak = self.latest;
+    }
+
     pub fn latest(self) -> Span {
         self.latest
     }

@@ -132,7 +132,7 @@ impl TokenSender {
             let mut timeout = self.next_timeout(activity, env);
             // With fast membership, a node behind a lossy or flapping link stays in the ring as long as some of its
             // status frames get through. Those are sent once per tick. The token needs as many chances to cross that
-            // link, so after the first retransmission its timeout is at most one tick.
+            // link, so after the first retransmission its timeout is at most one tick, unless those frames are rarer.
             let tick = env.terms.map(|terms| terms.ticks(1).min(env.config.token_retransmit));
             if let Some(tick) = tick.filter(|tick| self.retries > 0 && timeout >= *tick) {
                 timeout = tick - self.jitter.below(tick / 3);
@@ -141,7 +141,8 @@ impl TokenSender {
                 timeout = timeout.max(self.backoff / 4 + self.jitter.below(self.backoff / 2));
             }
             // A copy that leaves before the token can be back only lengthens the queues of a slow path.
-            timeout = timeout.max(self.rotation.min(env.configured.token_retransmit));
+            let longest = env.configured.token_retransmit.min(env.rotation_limit() / 4);
+            timeout = timeout.max(self.rotation.min(longest));
             self.timer.set(env.now.after(timeout));
             send(outputs, to, token);
         }

@@ -231,9 +231,10 @@ impl Membership {
 
     /// Asks a node for its status.
     pub(super) fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
-        let is_current = self.peers[to].contact.is_current(self.exchange_terms(call.env), call.env.now);
+        let terms = self.exchange_terms(call.env);
+        let is_current = self.peers[to].contact.is_current(terms, call.env.now);
         let peer = self.peers.entry(to);
-        peer.contact.on_request(call.env.now);
+        peer.contact.on_request(terms, call.env.now);
         peer.candidacy.on_request();
         self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
     }

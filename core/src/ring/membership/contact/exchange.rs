@@ -87,7 +87,12 @@ impl Contact {
         self.sent.is_some_and(|sent| now.since(sent) < self.backoff) && now.since(self.asked) < self.backoff * 2
     }
 
-    pub fn on_request(&mut self, now: Instant) {
+    /// Records a request. A healthy ring sends none, so trouble that has ended a failure timeout ago is forgotten here.
+    pub fn on_request(&mut self, terms: Option<Terms>, now: Instant) {
+        if terms.is_none_or(|terms| now.since(self.asked) > terms.timeout) {
+            (self.backoff, self.spacing, self.unanswered) = Default::default();
+            self.round_trip.forget_peak();
+        }
         (self.asked, self.unanswered) = (now, self.unanswered.saturating_add(1));
     }
 
@@ -173,5 +178,25 @@ impl Exchange {
         (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
         contact.echo = echo;
         Receipt::Fresh(sent.min(now))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn loss_slows_the_requests_down_until_the_ring_has_been_calm_for_a_timeout() {
+        let (at, timeout) = (|ms| Instant(0) + Span::from_millis(ms), Span::from_millis(8000));
+        let (mut contact, terms) = (Contact::default(), Some(Terms { timeout, stall_limit: timeout }));
+        for second in 1..=6 {
+            [0, 800].into_iter().for_each(|ms| contact.on_request(terms, at(1000 * second + ms)));
+            contact.on_reply(contact.asked, terms, contact.asked);
+        }
+        let waits = [7000, 16_000].map(|ms| {
+            contact.on_request(terms, at(ms));
+            [799, 800].map(|later| contact.is_busy(at(ms + later)))
+        });
+        assert_eq!(waits, [[true, false], [false, false]]);
     }
 }

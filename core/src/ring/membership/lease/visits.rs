@@ -36,7 +36,7 @@ struct Visit {
 pub struct Visits {
     last: Option<Visit>,
     /// The last productive visit: this node had all frames and no safe message was stuck, or it could deliver more
-    /// frames after a rotation that was not late.
+    /// frames, including any `backlog`, after a rotation that was not late.
     productive: Instant,
     /// The newest frame at the first visit after a stall, until this node can deliver it.
     backlog: Option<Seq>,
