@@ -189,7 +189,7 @@ pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
 
 /// By how much the service may fall short of corosync's under random loss. The failure timeout counts from the last
 /// delivery, and the retransmissions that give full service beside moderate loss also let a few tokens pass under heavy
-/// loss. The stalls between those may total one failure timeout.
+/// loss. If the timeout then expires, the stalls before may total one more.
 ///
 /// Scenario: `token-passes-under-heavy-loss`.
 pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Duration {
@@ -199,5 +199,6 @@ pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Dur
     let failure = run.cluster.failure();
     let counts =
         |stall: &&Period| length(stall) < failure && run.conditions.during((*stall).clone()).iter().any(is_lossy);
-    stalls.iter().filter(counts).map(length).sum::<Duration>().min(failure)
+    let removal = stalls.iter().position(|stall| length(stall) >= failure).unwrap_or(0);
+    stalls[..removal].iter().filter(counts).map(length).sum::<Duration>().min(failure)
 }
