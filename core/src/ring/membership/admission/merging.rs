@@ -132,7 +132,7 @@ impl Membership {
         if is_free && !self.rule.could_be_quorate(&self.members) {
             self.monitor.leases.promise_as_candidate(
                 host,
-                now + CANDIDATE_PROMISE + self.peers[host].contact.delay(),
+                now + CANDIDATE_PROMISE + self.peers[host].contact.spacing() * 2,
                 now,
             );
         }

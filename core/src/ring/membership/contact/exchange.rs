@@ -82,6 +82,10 @@ impl Contact {
         self.replied < self.asked && now.since(self.asked) < self.spacing
     }
 
+    pub fn spacing(&self) -> Span {
+        self.spacing
+    }
+
     /// Whether any status has left within the backoff. A reply renews the promises as well as a request does.
     pub fn is_backing_off(&self, now: Instant) -> bool {
         self.sent.is_some_and(|sent| now.since(sent) < self.backoff) && now.since(self.asked) < self.backoff * 2
@@ -169,6 +173,10 @@ impl Exchange {
             }
             return Receipt::Unproven;
         };
+        // Late answers may have been the fault of the previous daemon, and not of the path.
+        if !same_incarnation {
+            contact.round_trip = RoundTrip::default();
+        }
         contact.answered = contact.answered.max(sent);
         // Only a reply measures the round trip. A request, which has an odd `replies` count, echoes a stamp that
         // arrived some time ago.

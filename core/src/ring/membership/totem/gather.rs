@@ -162,7 +162,7 @@ impl Membership {
     /// `permit`, this changes nothing.
     pub(in crate::ring) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
         let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
-        let has_guests = members.iter().any(|node| *node != env.me && self.members.binary_search(node).is_err());
+        let has_guests = members.iter().any(|node| *node != env.me && !self.watches(*node));
         self.monitor.leases.permit(members, self.is_closed() && has_guests, env.me, &self.rule, now)
     }
 
