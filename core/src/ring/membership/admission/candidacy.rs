@@ -29,8 +29,8 @@ pub const OUTSIDE_TIMEOUT: Span = Span::from_millis(2000);
 /// Orders rings for merging: the lower ring joins the higher one. The fields are compared in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// 2 for a leased ring that has several members and a majority of the votes, 1 for any other ring with quorum, and
-    /// 0 otherwise.
+    /// 2 for a leased ring that has several members and a majority of the votes, plus 1 for quorum. Restarted daemons
+    /// that withhold quorum thus join the ring that waits for them, even if they are a majority.
     claim: u8,
     size: usize,
     representative: Reverse<Option<NodeId>>,
@@ -40,7 +40,7 @@ impl Rank {
     /// The rank of a ring whose statuses have these `flags`.
     pub fn of(flags: u16, members: &[NodeId]) -> Rank {
         Rank {
-            claim: if flags & flag::PROTECTED != 0 { 2 } else { u8::from(flags & flag::QUORATE != 0) },
+            claim: 2 * u8::from(flags & flag::PROTECTED != 0) + u8::from(flags & flag::QUORATE != 0),
             size: members.len(),
             representative: Reverse(members.first().copied()),
         }
