@@ -10,7 +10,11 @@ const FAILOVER: &[Line] = &[
     ("A crashed daemon is out after", "failover", "3 nodes, defaults: daemon killed, new membership"),
     ("A silent host is out after", "failover", "3 nodes, defaults: silent host, new membership"),
     ("The same with `failure_timeout_ms: 1000`", "failover", "3 nodes, 1 s timeout: silent host, new membership"),
-    ("Messages on time beside a flapping node", "failover", "3 nodes, defaults: flapping node, service"),
+    (
+        "Messages on time beside a flapping node, with a stall budget",
+        "failover",
+        "3 nodes, defaults: flapping node, service",
+    ),
     ("Messages on time beside a node with 30 % loss", "failover", "3 nodes, defaults: node with 30 % loss, service"),
 ];
 
@@ -18,7 +22,11 @@ const FAILOVER: &[Line] = &[
 const FAILOVER_16: &[Line] = &[
     ("16 nodes: a crashed daemon is out after", "failover", "16 nodes, defaults: daemon killed, new membership"),
     ("16 nodes: a silent host is out after", "failover", "16 nodes, defaults: silent host, new membership"),
-    ("16 nodes: messages on time beside a flapping node", "failover", "16 nodes, defaults: flapping node, service"),
+    (
+        "16 nodes: messages on time beside a flapping node, with a stall budget",
+        "failover",
+        "16 nodes, defaults: flapping node, service",
+    ),
     ("16 nodes: the same beside 30 % loss", "failover", "16 nodes, defaults: node with 30 % loss, service"),
 ];
 
