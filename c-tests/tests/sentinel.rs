@@ -231,6 +231,8 @@ fn status_names_each_wait_around_a_restart_and_an_override_ends_it() {
     let status_shows = |node: usize, words: &str| {
         lab.wait_until(words, || lab.node(node).client("evensong").args(["status"]).run().stdout.contains(words));
     };
+    let has_quorum = || lab.node(1).client("corosync-quorumtool").args(["-s"]).run().stdout.contains("Yes");
+    lab.wait_until("the ring has quorum", has_quorum);
     [3, 2].into_iter().for_each(|node| lab.node(node).signal(Signal::SIGKILL));
     status_shows(1, "to return, for at most");
     lab.node(2).restart();
@@ -241,7 +243,5 @@ fn status_names_each_wait_around_a_restart_and_an_override_ends_it() {
     [1, 2].into_iter().for_each(|node| lab.node(node).restart());
     status_shows(2, "No quorum: withheld for");
     lab.node(2).tool("corosync-quorumtool -e 2");
-    lab.wait_until("node 1 has quorum", || {
-        lab.node(1).client("corosync-quorumtool").args(["-s"]).run().stdout.contains("Yes")
-    });
+    lab.wait_until("the override gives quorum", has_quorum);
 }

@@ -45,8 +45,8 @@ pub struct Admission {
     pub is_protected: bool,
     /// Whether this node was a guest of the last merge that began since its ring was installed.
     pub is_guest: bool,
-    /// Whether another member has proposed the next ring without a `reprieve`, so that this node cannot grant one.
-    is_overruled: bool,
+    /// The ring that another member has proposed without a `reprieve`. This node then grants none for that ring.
+    demanded: Vec<NodeId>,
     /// Whether a merge has been abandoned since the last ring was installed.
     has_failed: bool,
     /// Whether this daemon has been on a ring with other nodes.
@@ -73,6 +73,6 @@ impl Admission {
 
     pub fn on_install(&mut self, members: &[NodeId]) {
         (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
-        (self.is_overruled, self.has_failed) = (false, false);
+        (self.demanded, self.has_failed) = Default::default();
     }
 }

@@ -204,7 +204,9 @@ impl Membership {
         let (env, members) = (call.env, self.members.clone());
         let (remaining, is_rescue) =
             (self.remaining(env.me), self.is_losing_majority(env.me) || self.reprieve(env.me, env.now).is_some());
-        self.admission.is_overruled |= join.proc == remaining && self.monitor.leases.has_rejected();
+        if join.proc == remaining {
+            self.admission.demanded.clone_from(&remaining);
+        }
         let is_guest = |node: &&NodeId| !remaining.contains(node);
         let is_replacement = join.proc.iter().filter(is_guest).all(|node| self.can_replace(*node));
         let is_admissible = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);

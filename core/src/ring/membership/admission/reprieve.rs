@@ -32,10 +32,10 @@ impl Membership {
         let (leases, terms) = (&self.monitor.leases, self.monitor.leases.terms?);
         let is_final = |member: &Member| matches!(member.rejected, Some(Cause::Left | Cause::Resigned));
         let is_possible = self.state == State::Gather && self.is_closed() && self.rule.has_quorum();
-        if !is_possible || self.admission.is_overruled || leases.all().any(|(_, member)| is_final(member)) {
+        if !is_possible || leases.all().any(|(_, member)| is_final(member)) {
             return None;
         }
-        let remaining = self.remaining(me);
+        let remaining = Some(self.remaining(me)).filter(|ring| *ring != self.admission.demanded)?;
         let reprieve = if self.rule.could_be_quorate(&remaining) {
             // A majority that was not paused has not missed its own removal, so the others have really left.
             let surprised = self.monitor.surprised().filter(|_| !self.rule.is_majority(remaining));
