@@ -4,8 +4,10 @@
 //! Each run is saved in `target/frontier` under a hash of the daemon and the scenario. An interrupted measurement thus
 //! continues, and a change to evensong repeats no run of corosync.
 
+use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::ControlFlow;
+use std::sync::{Condvar, Mutex};
 
 use c_tests::lab::{self, Lab};
 use c_tests::{scenario, stage};
@@ -13,8 +15,29 @@ use evensong_contract::frontier::{Frontier, Ladder, Outcome};
 use evensong_contract::parallel::in_order;
 use evensong_contract::{Engine, Scenario};
 
-/// How many ladders are climbed at once, each with a cluster of both engines.
-const PARALLEL: usize = 16;
+/// How many clusters run at once. The memory that corosync locks sets the limit.
+const CLUSTERS_MAX: usize = 64;
+static CLUSTERS: (Mutex<usize>, Condvar) = (Mutex::new(0), Condvar::new());
+
+/// The permission to run one cluster.
+struct Slot;
+
+impl Slot {
+    fn take() -> Slot {
+        let (running, freed) = &CLUSTERS;
+        *freed
+            .wait_while(running.lock().expect("no holder panics"), |running| *running == CLUSTERS_MAX)
+            .expect("no holder panics") += 1;
+        Slot
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        *CLUSTERS.0.lock().expect("no holder panics") -= 1;
+        CLUSTERS.1.notify_one();
+    }
+}
 
 fn hash(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
@@ -26,7 +49,12 @@ fn hash(value: impl Hash) -> u64 {
 fn outcome(ladder: Ladder, scenario: &Scenario, (engine, daemon): (Engine, u64), run: u32) -> Outcome {
     let directory = stage::root().join("target/frontier");
     let file = directory.join(format!("{engine}-{:016x}-{run}.txt", hash((daemon, scenario.to_string()))));
+    std::fs::create_dir_all(&directory).expect("target is writable");
+    // Both criteria may ask for the same run at the same time.
+    let turn = File::create(file.with_extension("lock")).expect("target is writable");
+    turn.lock().expect("target supports locks");
     if !file.exists() {
+        let _slot = Slot::take();
         let history = scenario::play_idle(scenario, engine, run);
         let Outcome { stays, returns } = ladder.outcome(scenario, &history);
         let broken = history.broken.as_deref().unwrap_or_default();
@@ -35,7 +63,6 @@ fn outcome(ladder: Ladder, scenario: &Scenario, (engine, daemon): (Engine, u64),
         }
         let report = format!("{ladder}\nstays: {stays}\nreturns: {returns}\n{history}{broken}");
         let comments = Vec::from_iter(report.lines().map(|line| format!("# {line}\n"))).concat();
-        std::fs::create_dir_all(&directory).expect("target is writable");
         std::fs::write(file.with_extension("new"), format!("{comments}{scenario}")).expect("target is writable");
         std::fs::rename(file.with_extension("new"), &file).expect("target is writable");
     }
@@ -61,7 +88,7 @@ fn evensong_tolerates_what_corosync_does() {
 
     println!("\n| disturbance | the node | evensong | corosync | better in three runs |\n|---|---|---|---|---|");
     let mut worse = 0;
-    in_order(PARALLEL, ladders.into_iter(), climb, |(ladder, frontiers)| {
+    in_order(ladders.len(), ladders.into_iter(), climb, |(ladder, frontiers)| {
         for (criterion, Frontier { evensong, corosync, better }) in ["stays", "returns"].into_iter().zip(frontiers) {
             worse += usize::from(better == Some(Engine::Corosync));
             let better = better.map(|engine| engine.to_string()).unwrap_or_default();

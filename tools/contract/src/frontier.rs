@@ -16,8 +16,9 @@ use crate::verdict::Engine;
 
 /// The number of intensities of each kind.
 const RUNGS: usize = 7;
-/// A difference between the engines counts if it shows in this many runs of each.
-const REPEATS: u32 = 3;
+/// A difference between the engines counts if it shows in these runs of each.
+const REPEATS: [u32; 3] = [0, 1, 2];
+const ENGINES: [Engine; 2] = [Engine::Evensong, Engine::Corosync];
 
 /// A kind of disturbance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -155,17 +156,19 @@ impl Ladder {
     }
 
     /// Finds the frontiers for staying and for returning. `play` gets a scenario, an engine and a run number. It is
-    /// asked for some runs twice, and should remember their outcomes. Both engines run at the same time.
+    /// asked for some runs twice, also at the same time, and should remember their outcomes. A run takes minutes, so
+    /// only those that depend on each other are played in turn.
     pub fn climb(&self, play: impl Fn(&Scenario, Engine, u32) -> Outcome + Sync) -> [Frontier; 2] {
         let criteria: [fn(Outcome) -> bool; 2] = [|it| it.stays, |it| it.returns];
-        criteria.map(|criterion| {
+        side_by_side(criteria, |criterion| {
             let passes =
                 |engine: Engine, rung: usize, number: u32| criterion(play(&self.scenario(rung), engine, number));
-            let [evensong, corosync] = on_both(|engine| bisect(|rung| passes(engine, rung, 0)));
+            let [evensong, corosync] = side_by_side(ENGINES, |engine| bisect(|rung| passes(engine, rung, 0)));
             let leader = if evensong > corosync { Engine::Evensong } else { Engine::Corosync };
             let repeats = |rung: usize| {
-                on_both(|engine| (0..REPEATS).all(|number| passes(engine, rung, number) == (engine == leader)))
-                    == [true; 2]
+                let agrees =
+                    |number: u32| side_by_side(ENGINES, |it| passes(it, rung, number) == (it == leader)) == [true; 2];
+                side_by_side(REPEATS, agrees).iter().all(|agrees| *agrees)
             };
             let better = (evensong.min(corosync)..evensong.max(corosync)).any(repeats).then_some(leader);
             Frontier { evensong: self.intensity(evensong), corosync: self.intensity(corosync), better }
@@ -183,11 +186,11 @@ fn bisect(passes: impl Fn(usize) -> bool) -> usize {
     open.start
 }
 
-/// The results for evensong and for corosync.
-fn on_both<T: Send>(work: impl Fn(Engine) -> T + Sync) -> [T; 2] {
+/// Does the work for all items at the same time.
+fn side_by_side<I: Send, T: Send, const N: usize>(items: [I; N], work: impl Fn(I) -> T + Sync) -> [T; N] {
+    let work = &work;
     std::thread::scope(|scope| {
-        let reference = scope.spawn(|| work(Engine::Corosync));
-        [work(Engine::Evensong), reference.join().expect("the runs of corosync must not panic")]
+        items.map(|item| scope.spawn(move || work(item))).map(|thread| thread.join().expect("a run must not panic"))
     })
 }
 
