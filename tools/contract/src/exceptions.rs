@@ -187,9 +187,9 @@ pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
     length(stall) < bounds.failure && outages.iter().any(|outage| length(stall) <= length(outage) + bounds.at_once())
 }
 
-/// By how much the service may fall short of corosync's under random loss. The failure timeout counts from the last
-/// delivery, and the retransmissions that give full service beside moderate loss also let a few tokens pass under heavy
-/// loss. If the timeout then expires, the stalls before may total one more.
+/// By how much the service may fall short of corosync's under random loss. The retransmissions that give full
+/// service beside moderate loss also let a few tokens pass under heavy loss, and some of those restart the failure
+/// timeout. If a node is then removed, the stalls before may total one more timeout.
 ///
 /// Scenario: `token-passes-under-heavy-loss`.
 pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Duration {
@@ -199,6 +199,11 @@ pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Dur
     let failure = run.cluster.failure();
     let counts =
         |stall: &&Period| length(stall) < failure && run.conditions.during((*stall).clone()).iter().any(is_lossy);
-    let removal = stalls.iter().position(|stall| length(stall) >= failure).unwrap_or(0);
-    stalls[..removal].iter().filter(counts).map(length).sum::<Duration>().min(failure)
+    let has_removal = |stall: &Period| {
+        let mut departures = run.cluster.all().iter().flat_map(|node| &run.record(node).departures);
+        departures.any(|(at, _)| (stall.start..=stall.end + run.resolution()).contains(at))
+    };
+    let Some(removal) = stalls.iter().position(has_removal) else { return Duration::ZERO };
+    let before: Duration = stalls[..removal].iter().filter(counts).map(length).sum();
+    before.min(failure) * u32::from(before + length(&stalls[removal]) >= failure)
 }
