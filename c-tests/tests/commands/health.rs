@@ -83,6 +83,35 @@ fn a_member_that_gets_only_the_token_is_named() {
 }
 
 #[test]
+fn a_member_that_has_left_for_lack_of_data_is_never_called_silent() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config("udpu"));
+    lab.disable_gso();
+    lab.form(&[Evensong; 3]);
+    let mut group = Group::join(&lab, "talk", &[1, 2]);
+    group.talk(&[0], 50, 3000);
+    lab.drop_above(3, 1000);
+    let shown = await_status(&lab, 1, "a ring of two", |shown| shown.stdout.contains("2 of 3 nodes"));
+    assert!(shown.stdout.contains("but data did not") && !shown.stdout.contains("contact was lost"), "{shown:?}");
+}
+
+/// corosync sends nothing that large on an idle ring, and so keeps the node.
+#[test]
+fn the_report_of_a_fault_passes_a_path_that_drops_larger_packets() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config("udpu").token(3000));
+    lab.disable_gso();
+    lab.form(&[Evensong; 3]);
+    await_recovery(&lab);
+    lab.drop_above(3, 576);
+    lab.node(2).pause();
+    std::thread::sleep(Duration::from_secs(3));
+    lab.node(2).resume();
+    await_problem(&lab, 3, "The daemon on node2 was not scheduled");
+    assert!(!lab.node(1).log().contains("Members left"), "{}", lab.log_tails());
+}
+
+#[test]
 fn a_ring_that_has_just_stopped_is_not_healthy() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(config("udpu").token(4000));

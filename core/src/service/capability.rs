@@ -41,6 +41,8 @@ pub const COMPACT_CPG: u64 = 1 << 3;
 pub const SUMMARY: u64 = 1 << 9;
 /// Flag: the node relays frames to its successor. It implies [`CONGESTION_CONTROL`].
 pub const RELAY: u64 = 1 << 10;
+/// The node reads health summaries that are sent in pieces.
+pub const SUMMARY_PIECES: u64 = 1 << 11;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

@@ -1,12 +1,18 @@
 //! Multicasts each member's health summary, so that every node can report on the whole cluster: service 20, function 5.
 //!
 //! After the service header comes the summary, which only the daemon interprets. It is sent only to a ring in which
-//! another member has announced [`SUMMARY`]; corosync and earlier releases ignore the message.
+//! another member has announced [`SUMMARY`]; corosync and earlier releases ignore the message. If all that read
+//! summaries have announced [`SUMMARY_PIECES`], only the first one on a ring is sent whole (see `piece`).
+
+mod piece;
+
+use std::collections::BTreeMap;
 
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::NodeId;
 
-use super::capability::{SERVICE, SUMMARY};
+use self::piece::Shared;
+use super::capability::{SERVICE, SUMMARY, SUMMARY_PIECES};
 use super::context::{Context, ControlService, Outgoing, Verdict};
 use crate::observation::Observation;
 use crate::wire::service::{begin, Incoming, SERVICE_HEADER};
@@ -16,14 +22,19 @@ pub const FUNCTION: u32 = 5;
 /// The maximum size of a summary, in bytes.
 pub const SUMMARY_MAX: usize = 16 * 1024;
 
-/// The service. At most one summary is queued at a time, so a stalled ring does not accumulate them.
+/// The service. At most one message is queued at a time, so a stalled ring does not accumulate them.
 #[derive(Debug, Default)]
 pub struct Summaries {
     /// Whether another member has announced that it reads summaries.
     has_audience: bool,
-    /// Whether a summary has been sent and not yet delivered back to this node.
+    /// Whether all such members read pieces.
+    sends_pieces: bool,
+    /// Whether a message has been sent and not yet delivered back to this node.
     in_flight: bool,
+    /// The latest summary, until all members have it.
     pending: Option<Vec<u8>>,
+    /// The summaries of this ring's members, including this node's.
+    shared: BTreeMap<NodeId, Shared>,
 }
 
 impl Summaries {
@@ -35,10 +46,12 @@ impl Summaries {
     }
 
     fn send(&mut self, context: &mut Context<'_>) {
-        let Some(summary) = self.pending.take_if(|_| !self.in_flight) else { return };
+        let Some(summary) = self.pending.as_ref().filter(|_| !self.in_flight) else { return };
+        let shared = self.shared.get(&context.config.node).filter(|shared| self.sends_pieces && !shared.is_empty());
+        let body = shared.map_or_else(|| summary.clone(), |shared| shared.next_piece(summary));
         let encode = |out: &mut Vec<u8>| {
-            begin(out, SERVICE, FUNCTION, SERVICE_HEADER + summary.len());
-            out.extend_from_slice(&summary);
+            begin(out, SERVICE, FUNCTION, SERVICE_HEADER + body.len());
+            out.extend_from_slice(&body);
         };
         context.sends.push(Outgoing { resent_each_sync: true, ..Outgoing::new(encode) });
         self.in_flight = true;
@@ -47,13 +60,15 @@ impl Summaries {
 
 impl ControlService for Summaries {
     fn capabilities(&self) -> u64 {
-        SUMMARY
+        SUMMARY | SUMMARY_PIECES
     }
 
     /// Starts afresh on each ring. The daemon responds to `Observation::Synchronized` by publishing a new summary.
     fn on_synchronized(&mut self, members: &[(NodeId, u64)], context: &mut Context<'_>) {
         let has_audience = members.iter().any(|(node, flags)| *node != context.config.node && flags & SUMMARY != 0);
-        *self = Summaries { has_audience, ..Summaries::default() };
+        let sends_pieces = members.iter().all(|(_, flags)| flags & SUMMARY == 0 || flags & SUMMARY_PIECES != 0);
+        let shared = members.iter().map(|(node, _)| (*node, Shared::default())).collect();
+        *self = Summaries { has_audience, sends_pieces, shared, ..Summaries::default() };
         context.observe(Observation::Synchronized(members.to_vec()));
     }
 
@@ -67,11 +82,13 @@ impl ControlService for Summaries {
         message: &Incoming<'_>,
         context: &mut Context<'_>,
     ) -> Result<(), DecodeError> {
-        let summary = message.bytes.get(SERVICE_HEADER..).unwrap_or_default();
+        let body = message.bytes.get(SERVICE_HEADER..).unwrap_or_default();
+        let summary = self.shared.get_mut(&origin).and_then(|shared| shared.apply(body));
         if origin == context.config.node {
+            self.pending.take_if(|pending| summary == Some(&pending[..]));
             self.in_flight = false;
             self.send(context);
-        } else if summary.len() <= SUMMARY_MAX {
+        } else if let Some(summary) = summary {
             context.observe(Observation::Summary(origin, summary.to_vec()));
         }
         Ok(())
