@@ -291,9 +291,13 @@ impl Membership {
         if self.negotiation.agreement.is_some() {
             self.watch(env);
         }
-        // A visit is productive in two cases. Either this node has all frames and no safe message is stuck, or the
-        // rotation was not late and this node can deliver more frames than at the previous visit.
+        // A visit is productive in two cases. Either this node has all frames and no safe message is stuck, or it can
+        // deliver more frames than at the previous visit, including those that have waited during a stall.
+        let previous = self.monitor.leases.visit();
         let is_productive = self.monitor.leases.on_visit(token, reach, env);
+        if is_productive && !progress {
+            self.monitor.stalls.on_local_progress(env.now.since(previous));
+        }
         self.monitor.leases.record(env.now, outputs);
         let progress = progress && is_productive;
         self.monitor.on_visit(terms, progress && self.state == State::Settled, sent, env.now);

@@ -23,6 +23,8 @@ pub struct Stall {
     observed: Instant,
     /// The time in which a long visit was still arriving, a quorum device was awaited, or this node did not run.
     excused: Span,
+    /// What `StallClock::on_local_progress` has deducted.
+    served: Span,
 }
 
 impl Stall {
@@ -34,6 +36,11 @@ impl Stall {
     /// The length of the stall without its excused time.
     pub fn duration(&self) -> Span {
         self.end().since(self.start) - self.excused
+    }
+
+    /// The time to charge to the member that has caused the stall.
+    pub fn cost(&self) -> Span {
+        self.duration() - UNCHARGED - self.served
     }
 
     /// Whether the stall can be charged to a member: less than half of it is excused. Without this rule, the start and
@@ -63,6 +70,14 @@ impl StallClock {
         self.progress = now;
         if let Some(stall) = &mut self.current {
             stall.end.get_or_insert(now);
+        }
+    }
+
+    /// This node can deliver after a `rotation`, although another member still lacks a frame. Its clients then see
+    /// several stalls instead of one, and each has its uncharged part.
+    pub fn on_local_progress(&mut self, rotation: Span) {
+        if let Some(stall) = self.current.as_mut().filter(|stall| stall.end.is_none()) {
+            stall.served = stall.served + rotation.min(UNCHARGED);
         }
     }
 

@@ -36,7 +36,7 @@ struct Visit {
 pub struct Visits {
     last: Option<Visit>,
     /// The last productive visit: this node had all frames and no safe message was stuck, or it could deliver more
-    /// frames, including any `backlog`, after a rotation that was not late.
+    /// frames. After a late rotation, those must include the `backlog`.
     productive: Instant,
     /// The newest frame at the first visit after a stall, until this node can deliver it.
     backlog: Option<Seq>,
@@ -59,7 +59,7 @@ impl Visits {
         let is_complete = has_all && (has_advanced || previous.sent.is_up_to(reach.deliverable));
         // A stall is over only when the messages that have waited for it are delivered, and not just some earlier
         // frame.
-        self.backlog.take_if(|seq| seq.is_up_to(reach.deliverable));
+        let has_caught_up = self.backlog.take_if(|seq| seq.is_up_to(reach.deliverable)).is_some();
         let has_advanced = has_advanced && self.backlog.is_none();
         if previous.has_promised && token.withholder == NodeId(0) {
             self.renewed = Some(previous.at);
@@ -76,7 +76,7 @@ impl Visits {
             (self.promised, token.withholder) = (now, NodeId(0));
         }
         self.last = Some(Visit { sent: token.seq, has_promised: token.withholder == NodeId(0), ..visit });
-        let is_productive = is_complete || has_advanced && now.since(previous.at) <= PROMPT;
+        let is_productive = is_complete || has_advanced && (has_caught_up || now.since(previous.at) <= PROMPT);
         if is_productive {
             self.productive = now;
         }
@@ -132,6 +132,18 @@ mod tests {
     fn rotations_without_delivery_stop_renewing_the_promise() {
         let (_, results) = play(&[(600, 1, 0), (1200, 1, 0), (1800, 1, 1)]);
         assert_eq!(results, [(600, 0), (600, 1), (600, 1)]);
+    }
+
+    /// With jitter, the newest frame is always still on its way.
+    #[test]
+    fn late_rotations_are_productive_if_they_deliver_what_has_waited() {
+        let mut visits = Visits::new(at(0));
+        let productive =
+            [(0, 9, 9), (3000, 20, 19), (6000, 30, 29), (9000, 40, 29), (12_000, 50, 30)].map(|(ms, sent, has)| {
+                let reach = Reach { received: Seq(has), deliverable: Seq(has) };
+                visits.record(&mut Token::first(Default::default(), Seq(sent)), NodeId(1), reach, at(ms))
+            });
+        assert_eq!(productive, [true, false, true, false, true]);
     }
 
     #[test]

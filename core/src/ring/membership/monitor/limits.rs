@@ -11,7 +11,7 @@ use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::ring::env::log;
 use crate::ring::membership::cause::Cause;
-use crate::ring::membership::contact::stall::{Stall, UNCHARGED};
+use crate::ring::membership::contact::stall::Stall;
 use crate::ring::membership::contact::verdict;
 use crate::ring::membership::lease::Member;
 use crate::ring::membership::totem::state::{Demand, State};
@@ -42,7 +42,7 @@ impl Monitor {
         for (node, member) in self.leases.active().filter(|(node, _)| charged.contains(node)) {
             // Reject a member only if it has missed enough requests that the other members will have seen the fault
             // too.
-            if scene.peers.entry(node).budget.charge(duration - UNCHARGED, scene.env.stall_budget(), stall.end())
+            if scene.peers.entry(node).budget.charge(stall.cost(), scene.env.stall_budget(), stall.end())
                 && member.responses.is_evidently_faulty()
             {
                 exhausted.push(node);
