@@ -232,6 +232,7 @@ impl Membership {
             self.negotiation = Negotiation::alone(env.own_terms());
         } else if chosen {
             self.negotiation.reconfigure(env.own_terms(), env.now);
+            self.monitor.leases.reconfigure(env.own_terms());
         }
     }
 

@@ -92,6 +92,9 @@ pub struct Leases {
     /// When that token first arrived.
     pub since: Instant,
     pub terms: Option<Terms>,
+    /// By how much the operator has raised this node's failure timeout above the terms. The ring that applies it cannot
+    /// form while a member is silent, so that member's removal is postponed. No promise or lease changes.
+    raised: Span,
     members: BTreeMap<NodeId, Member>,
     promises: Promises,
     /// For how long the adopted ring must withhold quorum.
@@ -132,7 +135,17 @@ impl Leases {
         }
         (self.ring, self.since, self.terms) = (agreement.ring, now, Some(agreement.terms));
         self.visits = Visits::new(now);
+        self.raised = Span::ZERO;
         self.check();
+    }
+
+    /// The operator has chosen these timeouts for this node.
+    pub fn reconfigure(&mut self, own: Option<Terms>) {
+        self.raised = own.zip(self.terms).map_or(Span::ZERO, |(own, terms)| own.timeout - terms.timeout);
+    }
+
+    pub fn raised(&self) -> Span {
+        self.raised
     }
 
     /// Stops watching the ring, and returns its members. This node's promises stay in force.
@@ -407,7 +420,7 @@ impl Leases {
 
     /// When an active member counts as silent. The promise to it has expired by then.
     pub fn silent_at(&self, node: NodeId, member: &Member) -> Instant {
-        self.promises.until(node, member.incarnation).unwrap_or_default().max(member.term)
+        self.promises.until(node, member.incarnation).unwrap_or_default().max(member.term) + self.raised
     }
 
     /// The longest time for which a member has kept this node waiting in this stall.

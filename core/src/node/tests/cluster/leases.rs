@@ -1,9 +1,11 @@
-//! Tests that forged or replayed frames of fast membership have no effect. The simulator covers the protocol itself.
+//! Tests of fast membership with inputs that the simulator lacks: forged or replayed frames, and changes through cmap.
 //!
 //! Status frames prove contact by echoing a timestamp, and renew the promises (leases) that keep a node in the ring.
 //! Sentinel frames report that one run (incarnation) of a daemon has exited or hangs. See `ring::membership`.
 
+use evensong_proto::control::ControlRequest;
 use evensong_proto::cursor::Order;
+use evensong_proto::{cmap, Value};
 
 use super::*;
 use crate::wire::status::{flag, is_status, Body, Incarnation, Status, StatusFrame};
@@ -102,5 +104,24 @@ fn replayed_frames_extend_neither_a_promise_nor_a_lease() {
         cluster.run(100);
         assert!(cluster.members(1).len() == 3 || cluster.members(3) == [3], "node 3 must step down before its removal");
     }
+    assert_eq!([cluster.members(1), cluster.members(2)], [[1, 2]; 2]);
+}
+
+/// The ring that would apply the new timeout cannot form without the silent node.
+#[test]
+fn a_timeout_that_is_raised_during_a_stall_postpones_the_removal() {
+    let (mut cluster, _) = formed();
+    cluster.nodes.remove(&3);
+    cluster.run(1500);
+    for node in [1, 2] {
+        let set = cmap::Request::Set { key: "totem.token".to_owned(), value: Value::U32(10_000) };
+        let (client, request) = (ClientId(1), Request::Control(Box::new(ControlRequest::Cmap(set))));
+        cluster.feed(node, Input::Connect { client, service: Service::Cmap, pid: 9 });
+        cluster.feed(node, Call::Request { client, request });
+    }
+    // With the coefficient for a third node, the failure timeout is now 23.4 s.
+    cluster.run(21_500);
+    assert_eq!(removals(&cluster), 0);
+    cluster.run(1000);
     assert_eq!([cluster.members(1), cluster.members(2)], [[1, 2]; 2]);
 }

@@ -85,7 +85,7 @@ impl Monitor {
                 .sum(),
         );
         let forming = if *scene.state == State::Settled { Span::ZERO } else { delays * FORMATION_DELAYS };
-        let limit = terms.stall_limit + LIMIT_MARGIN + forming;
+        let limit = terms.stall_limit + self.leases.raised() + LIMIT_MARGIN + forming;
         if waited + (terms.stall_limit - terms.timeout) < limit {
             return None;
         }
