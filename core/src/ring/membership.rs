@@ -271,6 +271,13 @@ impl Membership {
         }
     }
 
+    /// The ring's path limits its packet rate, so status requests must leave room for the token and the data.
+    #[cold]
+    pub fn slow_down(&mut self) {
+        let Some(terms) = self.monitor.leases.terms else { return };
+        self.monitor.leases.active().for_each(|(node, _)| self.peers.entry(node).contact.slow_down(terms));
+    }
+
     /// Records what the service synchronization is waiting for.
     pub fn set_sync_wait(&mut self, wait: SyncWait) {
         self.monitor.sync = wait;

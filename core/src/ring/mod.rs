@@ -19,6 +19,7 @@ pub mod number;
 mod ordering;
 mod outbox;
 mod queue;
+mod rate_limit;
 mod relay;
 mod send_policy;
 mod terms;
@@ -286,6 +287,7 @@ impl<M> Ring<M> {
         self.detector.on_input(&self.env);
         log_any(outputs, LogLevel::Warning, self.detector.take_warning(&self.env));
         while let Some(due) = self.next_deadline().filter(|due| *due <= now) {
+            self.sender.follow_path(|node| self.membership.pace(node, now));
             if let Some(suspicion) = self.detector.poll(due) {
                 self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call));
             } else if self.sender.poll(due, self.activity(), &self.env, outputs) {
@@ -323,7 +325,6 @@ impl<M> Ring<M> {
         if let Some(transition) = input(&mut self.membership, &mut call) {
             self.follow(transition, outputs);
         }
-        self.sender.back_off(|node| self.membership.backoff(node));
     }
 
     fn follow(&mut self, transition: Transition, outputs: &mut Outputs) {
@@ -402,6 +403,9 @@ impl<M> Ring<M> {
         let env = &self.env;
         log_any(outputs, LogLevel::Notice, self.retransmit_log.line(&token.rtr, env.now));
         let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), env.now);
+        if self.sender.is_limited() {
+            self.membership.slow_down();
+        }
         log_any(outputs, LogLevel::Warning, took.and_then(|took| notices::late_token(took, &env.config)));
         let (new, quiet) = self.hold.on_token(token.seq);
         self.membership.set_idle(new == 0 || token.relay, env);

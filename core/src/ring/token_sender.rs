@@ -1,7 +1,8 @@
 //! Forwards the token and retransmits it until the next one arrives.
 //!
 //! corosync retransmits only after `token_retransmit`. Unless the ring is idle, evensong instead derives the timeout
-//! from the measured rotation time, and doubles it with each retransmission.
+//! from the measured rotation time, and doubles it with each retransmission. Copies must not break a narrow path, so
+//! they also follow its round trip, and pause if it limits its packet rate (see `rate_limit`).
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -9,6 +10,7 @@ use evensong_proto::ids::NodeId;
 
 use super::env::{send, successor, Env, Outputs};
 use super::mutation::Mutation;
+use super::rate_limit::{RateLimit, PAUSE, QUICK_COPIES};
 use super::timer::{Jitter, Timer};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
@@ -47,6 +49,15 @@ impl Activity {
     }
 }
 
+/// What the status frames of fast membership have shown about the path to a node.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Pace {
+    /// The time between status requests, if the path loses some of them.
+    pub backoff: Span,
+    /// The current round trip; zero if it is unknown.
+    pub round_trip: Span,
+}
+
 /// The last token sent, and the rotation time from which its retransmission timeout follows.
 #[derive(Debug, Default)]
 pub struct TokenSender {
@@ -62,10 +73,13 @@ pub struct TokenSender {
     timer: Timer,
     /// The number of retransmissions of the last token. `hasten` resets it.
     retries: u32,
+    /// The same, without that reset.
+    copies: u32,
+    limit: RateLimit,
     /// The number of retransmissions of all tokens.
     total: u64,
-    /// The backoff of status requests to the successor.
-    backoff: Span,
+    /// The path to the successor.
+    pace: Pace,
     jitter: Jitter,
 }
 
@@ -75,7 +89,7 @@ impl TokenSender {
     pub fn reset(&mut self, singleton: bool, env: &Env) {
         let rotation = if singleton { Span(0) } else { self.rotation };
         let (token_seq, jitter) = (env.rules.start().previous(), Jitter::new(env.now.0));
-        *self = TokenSender { token_seq, rotation, jitter, total: self.total, ..Self::default() };
+        *self = TokenSender { token_seq, rotation, jitter, limit: self.limit, total: self.total, ..Self::default() };
     }
 
     pub fn is_duplicate(&self, token_seq: Seq) -> bool {
@@ -85,6 +99,7 @@ impl TokenSender {
     /// Starts a visit. Returns the time since the previous one.
     pub fn on_token(&mut self, token_seq: Seq, idle: bool, now: Instant) -> Option<Span> {
         self.token_seq = token_seq;
+        self.limit.on_rotation(self.copies, idle);
         let took = now.since(self.arrived.replace(now)?);
         if !idle {
             self.rotation = smoothed(self.rotation, took);
@@ -113,7 +128,7 @@ impl TokenSender {
     }
 
     fn send(&mut self, to: NodeId, token: Vec<u8>, activity: Activity, env: &Env, outputs: &mut Outputs) {
-        (self.last, self.retries) = (Some((to, token.into())), 0);
+        (self.last, self.retries, self.copies) = (Some((to, token.into())), 0, 0);
         self.transmit(activity, env, outputs);
     }
 
@@ -121,7 +136,7 @@ impl TokenSender {
     pub fn poll(&mut self, due: Instant, activity: Activity, env: &Env, outputs: &mut Outputs) -> bool {
         let expired = self.timer.expire(due);
         if expired {
-            (self.retries, self.total) = (self.retries + 1, self.total + 1);
+            (self.retries, self.copies, self.total) = (self.retries + 1, self.copies + 1, self.total + 1);
             self.transmit(activity, env, outputs);
         }
         expired
@@ -137,12 +152,18 @@ impl TokenSender {
             if let Some(tick) = tick.filter(|tick| self.retries > 0 && timeout >= *tick) {
                 timeout = tick - self.jitter.below(tick / 3);
             }
-            if self.retries >= EAGER_RETRIES && self.backoff > Span::ZERO {
-                timeout = timeout.max(self.backoff / 4 + self.jitter.below(self.backoff / 2));
+            let Pace { backoff, round_trip } = self.pace;
+            if self.retries >= EAGER_RETRIES && backoff > Span::ZERO {
+                timeout = timeout.max(backoff / 4 + self.jitter.below(backoff / 2));
             }
-            // A copy that leaves before the token can be back only lengthens the queues of a slow path.
+            // A copy that leaves before the token can be back only lengthens the queues of a slow path. The rotation
+            // time is not measured on an idle ring, and rises slowly.
             let longest = env.configured.token_retransmit.min(env.rotation_limit() / 4);
-            timeout = timeout.max(self.rotation.min(longest));
+            timeout = timeout.max(self.rotation.max(round_trip * u64::from(self.retries > 0)).min(longest));
+            if self.limit.is_evident() && self.copies >= QUICK_COPIES {
+                let pause = PAUSE.min(longest);
+                timeout = timeout.max(pause - self.jitter.below(pause / 4));
+            }
             self.timer.set(env.now.after(timeout));
             send(outputs, to, token);
         }
@@ -154,9 +175,9 @@ impl TokenSender {
         self.timer.hasten(env.now.after(self.next_timeout(activity, env)));
     }
 
-    /// Takes the backoff for the path to the successor.
-    pub fn back_off(&mut self, of: impl Fn(NodeId) -> Span) {
-        self.backoff = self.last.as_ref().map_or(Span::ZERO, |(to, _)| of(*to));
+    /// Takes the pace of the path to the successor, for the next retransmission.
+    pub fn follow_path(&mut self, of: impl Fn(NodeId) -> Pace) {
+        self.pace = self.last.as_ref().map(|(to, _)| of(*to)).unwrap_or_default();
     }
 
     /// The token is back at this node, or the ring has ended.
@@ -189,6 +210,12 @@ impl TokenSender {
     #[inline]
     pub fn has_retransmitted(&self) -> bool {
         self.retries > 0
+    }
+
+    /// Whether the ring's path seems to limit its packet rate.
+    #[inline]
+    pub fn is_limited(&self) -> bool {
+        self.limit.is_evident()
     }
 
     /// Whether a token was sent since the last [`TokenSender::reset`].

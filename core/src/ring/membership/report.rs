@@ -8,6 +8,7 @@ use super::totem::state::State;
 use super::Membership;
 use crate::health::{Disruptions, Fault, Standing};
 use crate::ring::terms::Terms;
+use crate::ring::token_sender::Pace;
 use crate::stats::RingCounters;
 use crate::time::{Instant, Span};
 
@@ -23,9 +24,9 @@ impl Membership {
         self.monitor.leases.suspends_quorum()
     }
 
-    /// How far frames to `node` that are only repeated must be apart, because the path loses some of them.
-    pub fn backoff(&self, node: NodeId) -> Span {
-        self.peers[node].contact.backoff
+    /// How far frames to `node` that are only repeated must be apart.
+    pub fn pace(&self, node: NodeId, now: Instant) -> Pace {
+        self.peers[node].contact.pace(now)
     }
 
     /// Whether the ring is leased and has at least two other members, which are a majority without this node.

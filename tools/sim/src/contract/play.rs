@@ -41,6 +41,9 @@ pub struct Player {
     pub holds_token_early: bool,
     /// Whether the clients send no messages, as in a run of the frontier.
     pub is_idle: bool,
+    /// If this is n, the clients of an idle run still send every n-th message, in turn. These stand in for the health
+    /// summaries of real daemons.
+    pub trickle: u64,
     /// How many lines from the end of the trace to print.
     pub trace_lines: usize,
 }
@@ -56,7 +59,7 @@ impl Player {
         let mut world = self.world(scenario, engine, number);
         let played = catch_unwind(AssertUnwindSafe(|| {
             settle(&mut world, engine)?;
-            Playback::new(&mut world, scenario, self.is_idle).play();
+            Playback::new(&mut world, scenario, self).play();
             match witness(&mut world).is_storm() {
                 true => Err(format!("in run {number}, the membership never stops changing")),
                 false => Ok(()),
@@ -145,16 +148,16 @@ struct Playback<'a> {
     state: State,
     start: u64,
     next_probe: u64,
-    is_idle: bool,
+    player: Player,
     /// By host: whether its client has a message to send.
     is_due: Vec<bool>,
 }
 
 impl<'a> Playback<'a> {
-    fn new(world: &'a mut World, scenario: &'a Scenario, is_idle: bool) -> Playback<'a> {
+    fn new(world: &'a mut World, scenario: &'a Scenario, player: Player) -> Playback<'a> {
         let (start, is_due) = (world.now, vec![false; world.hosts.len()]);
         let next_probe = start + 1 + Rng::new(world.options.seed, 42).below(nanos(PROBE_INTERVAL));
-        Playback { world, scenario, state: State::new(&scenario.cluster), start, next_probe, is_idle, is_due }
+        Playback { world, scenario, state: State::new(&scenario.cluster), start, next_probe, player, is_due }
     }
 
     fn play(mut self) {
@@ -180,7 +183,10 @@ impl<'a> Playback<'a> {
             self.world.run_until(next.min(end));
             if self.world.now == self.next_probe {
                 self.next_probe += nanos(PROBE_INTERVAL);
-                self.is_due.fill(!self.is_idle);
+                let (Player { is_idle, trickle, .. }, probe) = (self.player, self.next_probe / nanos(PROBE_INTERVAL));
+                for (host, is_due) in (0..).zip(&mut self.is_due) {
+                    *is_due = !is_idle || (probe + 5 * host).checked_rem(trickle) == Some(0);
+                }
             }
             if self.world.now == next {
                 for host in 0..self.is_due.len() {

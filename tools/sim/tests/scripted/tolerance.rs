@@ -1,27 +1,52 @@
-//! An idle cluster on the worst paths on which real corosync keeps a node and takes it back (`make lab-frontier`).
+//! A nearly idle cluster on the worst paths on which real corosync keeps a node and takes it back (`make lab-frontier`).
 
 use evensong_contract::{parse, Engine};
 use evensong_sim::contract::Player;
 
-/// Disturbs node 3, and cuts it off from second 60 to 76. Returns whether it stays until then, and whether it returns.
-fn outcome(disturbance: &str) -> [bool; 2] {
-    let scenario =
-        parse(&format!("nodes 3\nat 0: {disturbance}\nat 60: cut 3 - * for 16\nend at 136")).expect("it is valid");
-    let history = Player { is_idle: true, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
-    assert_eq!(history.broken, None);
-    let stays = history.records[0].departures.first().is_some_and(|(at, ..)| at.as_secs() >= 60);
-    [stays, history.records[0].views.iter().any(|view| view.at.as_secs() >= 76 && view.members.len() == 3)]
+const TWO: &str = "nodes 2\ntwo_node";
+const THREE: &str = "nodes 3";
+const RUNS: u32 = 5;
+
+/// Disturbs node 2, cuts it off until it is removed, and lets it return. Each node sends a message every 6 s. Returns in
+/// how many runs the node stays until the cut, and in how many it returns.
+fn outcomes(cluster: &str, token: u64, disturbance: &str) -> [u32; 2] {
+    let (cut, repair) = if token > 3 { (200, 335) } else { (60, 76) };
+    let steps = format!("at 0: {disturbance}\nat {cut}: cut 2 - * for {}\nend at {}", repair - cut, repair + cut);
+    let scenario = parse(&format!("{cluster}\ntoken {token}\n{steps}")).expect("it is valid");
+    let mut counts = [0; 2];
+    for run in 0..RUNS {
+        let history = Player { is_idle: true, trickle: 24, ..Player::default() }.play(&scenario, Engine::Evensong, run);
+        assert_eq!(history.broken, None);
+        let (record, all) = (&history.records[0], scenario.cluster.all());
+        counts[0] += u32::from(record.departures.first().is_some_and(|(at, ..)| at.as_secs() >= cut));
+        counts[1] += u32::from(record.views.iter().any(|view| view.at.as_secs() >= repair && view.members == all));
+    }
+    counts
 }
 
 #[test]
 fn a_node_behind_a_slow_or_narrow_path_stays_and_returns() {
-    for disturbance in ["delay 0.73 3 - *", "delay 0 to 1.46 3 - *", "limit 3 to 32 kbit/s", "limit 3 to 25 packets/s"]
+    for disturbance in ["delay 0.73 2 - *", "delay 0 to 1.46 2 - *", "limit 2 to 32 kbit/s", "limit 2 to 25 packets/s"]
     {
-        assert_eq!(outcome(disturbance), [true; 2], "{disturbance}");
+        assert_eq!(outcomes(THREE, 3, disturbance), [RUNS; 2], "{disturbance}");
     }
 }
 
 #[test]
-fn a_node_stays_with_twelve_packets_per_second() {
-    assert!(outcome("limit 3 to 12 packets/s")[0]);
+fn a_long_token_timeout_keeps_a_node_behind_a_narrower_path() {
+    assert_eq!(outcomes(TWO, 30, "limit 2 to 8 kbit/s"), [RUNS; 2]);
+    assert_eq!(outcomes(THREE, 30, "limit 2 to 16 kbit/s"), [RUNS; 2]);
+}
+
+#[test]
+fn a_node_stays_behind_a_limit_on_the_packet_rate_although_messages_are_sent() {
+    assert_eq!(outcomes(THREE, 3, "limit 2 to 12 packets/s")[0], RUNS);
+    assert_eq!(outcomes(THREE, 30, "limit 2 to 6 packets/s")[0], RUNS);
+}
+
+/// Pings alone take half of this rate, so chance decides some runs. Real corosync loses a node in one of three runs even
+/// at twice the rate.
+#[test]
+fn two_nodes_mostly_stay_together_with_six_packets_per_second() {
+    assert!(3 * outcomes(TWO, 3, "limit 2 to 6 packets/s")[0] >= 2 * RUNS);
 }

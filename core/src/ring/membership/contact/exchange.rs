@@ -8,6 +8,7 @@
 //! contact.
 
 use crate::ring::terms::Terms;
+use crate::ring::token_sender::Pace;
 use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
 use crate::wire::status::{Incarnation, Status};
@@ -18,6 +19,8 @@ const ECHO_AGE_MIN: Span = Span::from_millis(2000);
 const JITTER: Span = Span::from_millis(50);
 /// The longest backoff. With the default timers, that is about the interval at which corosync retransmits a token.
 const BACKOFF_TICKS: u64 = 4;
+/// The least number of requests in a failure timeout. That is about the rate at which corosync retransmits a token.
+const REQUESTS_MIN: u64 = 10;
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +64,7 @@ pub struct Contact {
     /// The least time until a request is repeated on a path that loses some of them. The cause may be a limit on the
     /// packet rate, and requests must then leave room for the token.
     pub backoff: Span,
-    /// The longer of the backoff and the round trip, up to `BACKOFF_TICKS`.
+    /// The longer of the backoff and the round trip, up to `longest_spacing`.
     spacing: Span,
 }
 
@@ -86,9 +89,22 @@ impl Contact {
         self.spacing
     }
 
+    /// What the statuses show about the path. A round trip counts only while they keep confirming it.
+    pub fn pace(&self, now: Instant) -> Pace {
+        let round_trip = self.round_trip.latest().min(self.spacing);
+        let is_recent = self.heard.is_some_and(|heard| now.since(heard) <= round_trip * 3);
+        Pace { backoff: self.backoff, round_trip: if is_recent { round_trip } else { Span::ZERO } }
+    }
+
     /// Whether any status has left within the backoff. A reply renews the promises as well as a request does.
     pub fn is_backing_off(&self, now: Instant) -> bool {
         self.sent.is_some_and(|sent| now.since(sent) < self.backoff) && now.since(self.asked) < self.backoff * 2
+    }
+
+    /// Sets the longest backoff, because the path limits its packet rate.
+    pub fn slow_down(&mut self, terms: Terms) {
+        self.backoff = terms.ticks(BACKOFF_TICKS);
+        self.spacing = self.spacing.max(self.backoff);
     }
 
     /// Records a request. A healthy ring sends none, so trouble that has ended a failure timeout ago is forgotten here.
@@ -111,13 +127,18 @@ impl Contact {
         };
         self.replied = sent;
         self.round_trip.record(now.since(sent));
-        self.spacing = self.backoff.max(now.since(sent)).min(terms.map_or(Span::ZERO, |it| it.ticks(BACKOFF_TICKS)));
+        self.spacing = self.backoff.max(now.since(sent)).min(terms.map_or(Span::ZERO, longest_spacing));
     }
 
     /// Whether each side still has a stamp of the other that is recent enough to echo.
     pub fn is_current(&self, terms: Option<Terms>, now: Instant) -> bool {
         self.heard.is_some() && now.since(self.answered) <= echo_age(terms) / 2
     }
+}
+
+/// The longest time between two requests, however slow the path is.
+fn longest_spacing(terms: Terms) -> Span {
+    terms.ticks(BACKOFF_TICKS).max(terms.timeout / REQUESTS_MIN)
 }
 
 fn echo_age(terms: Option<Terms>) -> Span {

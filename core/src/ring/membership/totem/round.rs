@@ -136,9 +136,12 @@ impl Round {
         due <= env.now || self.proposed() == [env.me]
     }
 
-    /// Schedules the next repetition. Returns the lists to send, unless the proposal still lacks its permit.
-    pub fn take_join(&mut self, env: &Env) -> Option<Lists> {
-        self.join.set(env.now + self.intervals(env).0);
+    /// Schedules the next repetition. Returns the lists to send, unless the proposal still lacks its permit. A closed
+    /// join is repeated at most twice in the longest `round_trip` to a proposed member, so that the copies do not
+    /// fill the queue of a slow path.
+    pub fn take_join(&mut self, round_trip: Span, env: &Env) -> Option<Lists> {
+        let least = if self.is_classic { Span::ZERO } else { round_trip / 2 };
+        self.join.set(env.now + self.intervals(env).0.max(least));
         (self.is_classic || self.is_permitted).then(|| {
             self.sent = Some(env.now);
             self.own.clone()

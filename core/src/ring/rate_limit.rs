@@ -1,0 +1,77 @@
+//! Recognizes a path that limits its packet rate, as firewalls and cloud networks do.
+//!
+//! Under random loss, every copy of a token has the same chance, so quick retransmissions restore service. Behind a
+//! limit, a packet passes only once enough time has gone by. Copies that follow each other closely then take every such
+//! chance, and leave none for data and pings. The two cases differ in whether the first few copies ever help.
+
+use crate::time::Span;
+
+/// The retransmissions of a token that overcome most random loss.
+pub const QUICK_COPIES: u32 = 2;
+/// Behind a limit, each further copy waits this long. The time follows no timeout, because it stands for a packet rate:
+/// about the one at which corosync retransmits with its default timers.
+pub const PAUSE: Span = Span::from_millis(500);
+/// A *futile* rotation needs more than the quick copies. It weighs as much as this many rotations without loss, because
+/// a limit lets several pass after each pause.
+const FUTILE: u32 = 8;
+/// Eight futile rotations show a limit. An outage causes only one, and 30 % of random loss hardly ever causes so many
+/// in a row.
+const LIMITED: u32 = 8 * FUTILE;
+/// The evidence outlasts a few lucky copies.
+const EVIDENCE_MAX: u32 = 4 * LIMITED;
+
+/// The evidence that the ring's path limits its packet rate.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RateLimit {
+    evidence: u32,
+}
+
+impl RateLimit {
+    /// Records a rotation in which this node has retransmitted the token this many times. An `idle` ring sends no quick
+    /// copies.
+    #[inline]
+    pub fn on_rotation(&mut self, copies: u32, idle: bool) {
+        self.evidence = match copies {
+            0 => self.evidence.saturating_sub(1),
+            _ if idle => self.evidence,
+            1..=QUICK_COPIES => self.evidence * 3 / 4,
+            _ => (self.evidence + FUTILE).min(EVIDENCE_MAX),
+        };
+    }
+
+    #[inline]
+    pub fn is_evident(self) -> bool {
+        self.evidence >= LIMITED
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::timer::Jitter;
+
+    #[test]
+    fn a_series_of_futile_rotations_shows_a_limit_until_the_loss_ends() {
+        let mut limit = RateLimit::default();
+        let mut after = |rotations: u32, copies: u32| {
+            (0..rotations).for_each(|_| limit.on_rotation(copies, false));
+            limit.is_evident()
+        };
+        assert_eq!(
+            [after(7, 6), after(1, 6), after(100, 3), after(4, 1), after(20, 0)],
+            [false, true, true, true, false]
+        );
+    }
+
+    /// A node that loses 30 % in each direction costs a rotation the copies of two hops.
+    #[test]
+    fn random_loss_shows_no_limit() {
+        let (mut limit, mut random) = (RateLimit::default(), Jitter::new(1));
+        let mut hop = || (0..).take_while(|_| random.below(Span(100)) < Span(30)).count() as u32;
+        let is_evident = |_: &u32| {
+            limit.on_rotation(hop() + hop(), false);
+            limit.is_evident()
+        };
+        assert_eq!((0..100_000).filter(is_evident).count(), 0);
+    }
+}
