@@ -18,4 +18,5 @@ mod second_faults;
 mod seeds;
 mod tolerance;
 mod traffic;
+mod waits;
 mod wrap;
