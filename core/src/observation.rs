@@ -52,6 +52,8 @@ pub enum Departure {
     Silent,
     /// The node is running, but has formed or needs another ring.
     Separated,
+    /// The token passed between this node and that one, but data did not.
+    NoData,
     /// The node kept the ring from delivering too often or for too long.
     Stalls,
     /// The node's daemon exited without a leave message.

@@ -69,14 +69,15 @@ fn a_stall_shows_in_the_status_and_the_log() {
 #[test]
 fn a_member_that_gets_only_the_token_is_named() {
     let Some(lab) = Lab::new(3) else { return };
-    // The high `fail_recv_const` keeps node 3 in the ring, so that only the stalled delivery reveals the fault.
-    lab.configure(config("udpu").totem("fail_recv_const: 10000000"));
+    // The long timeout keeps node 3 in the ring, so that only the stalled delivery reveals the fault.
+    lab.configure(config("udpu").section("evensong {\nfailure_timeout_ms: 60000\n}"));
     lab.disable_gso();
     lab.form(&[Evensong; 3]);
     let mut group = Group::join(&lab, "talk", &[1, 2]);
     group.talk(&[0], 50, 3000);
     lab.drop_above(3, 1000);
     await_problem(&lab, 1, "Node 3 receives the token but not the data");
+    await_problem(&lab, 1, " s left)");
     lab.node(1).wait_for_log("totem.netmtu");
     lab.loss(3, 0);
     await_recovery(&lab);

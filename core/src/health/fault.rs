@@ -27,6 +27,8 @@ pub enum Fault {
         /// The longest time that any of them still needs.
         remaining: Span,
     },
+    /// This node was removed, and the ring that it wants to join keeps it on probation for this time.
+    OwnProbation(Span),
     /// The ring keeps quorum, and waits for former members that will probably be back at once.
     AwaitsReturn {
         /// The nodes.
@@ -37,7 +39,12 @@ pub enum Fault {
     /// The ring has enough votes, but withholds quorum for this time, because absent nodes may count on one of them.
     Withheld(Span),
     /// The token circulates, but this member keeps missing a frame.
-    NotReceiving(NodeId),
+    NotReceiving {
+        /// The member.
+        node: NodeId,
+        /// The time until it leaves the ring; `None` if it may run corosync, which counts differently.
+        remaining: Option<Span>,
+    },
     /// Gather waits for these nodes.
     NoConsensus(Vec<NodeId>),
     /// These nodes have agreed on a ring, but have not finished commit and recovery.
@@ -87,8 +94,12 @@ impl Fault {
     /// The nodes that this fault names as its cause.
     pub fn nodes(&self) -> &[NodeId] {
         match self {
-            Fault::TokenLate | Fault::QuorumDevice | Fault::NotInstalled(_) | Fault::Withheld(_) => &[],
-            Fault::NotReceiving(node) | Fault::Blocked { node, .. } => std::slice::from_ref(node),
+            Fault::TokenLate
+            | Fault::QuorumDevice
+            | Fault::NotInstalled(_)
+            | Fault::Withheld(_)
+            | Fault::OwnProbation(_) => &[],
+            Fault::NotReceiving { node, .. } | Fault::Blocked { node, .. } => std::slice::from_ref(node),
             Fault::Unresponsive { nodes, .. }
             | Fault::AwaitsReturn { nodes, .. }
             | Fault::Probation { nodes, .. }
@@ -124,7 +135,14 @@ impl Fault {
                 format!("Probation of {} needs {} s more of unbroken contact", nodes(waiting), seconds(*remaining)),
                 "Check for packet loss, a flapping link or overload there; restarting its daemon ends the probation",
             ),
-            Fault::NotReceiving(node) => (format!("Node {} receives the token but not the data", node.0), path.remedy()),
+            Fault::OwnProbation(remaining) => (
+                format!("Probation of this node needs {} s more of unbroken contact", seconds(*remaining)),
+                "Check for packet loss, a flapping link or overload here; restarting the daemon ends the probation",
+            ),
+            Fault::NotReceiving { node, remaining } => {
+                let left = remaining.map(|time| format!(" ({} s left)", seconds(time))).unwrap_or_default();
+                (format!("Node {} receives the token but not the data{left}", node.0), path.remedy())
+            }
             Fault::NoConsensus(awaited) => (
                 format!("A new ring is forming, waiting for {}", nodes(awaited)),
                 "If this persists, check the daemons there, firewalls, and that all nodes have the same nodelist",

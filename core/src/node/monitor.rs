@@ -76,7 +76,7 @@ impl Monitor<'_> {
         Report {
             delivery: match &self.state.interrupted {
                 alarm if alarm.is_raised() => Delivery::Stalled,
-                alarm if alarm.holds() => Delivery::Interrupted,
+                _ if self.is_interrupted() => Delivery::Interrupted,
                 _ => Delivery::Running,
             },
             since_progress: self.since_progress(),
@@ -102,8 +102,13 @@ impl Monitor<'_> {
         self.now.since(self.state.progress.unwrap_or(self.now))
     }
 
+    /// The alarm waits for half of the token timeout, but the wait for a member can begin, and even end, before that.
+    fn is_interrupted(&self) -> bool {
+        self.state.interrupted.holds() || self.ring.awaits_member(self.now)
+    }
+
     fn interruption(&self) -> Option<Diagnosis> {
-        self.state.interrupted.holds().then(|| {
+        self.is_interrupted().then(|| {
             let sync =
                 || if self.awaits_device { Fault::QuorumDevice } else { Fault::Synchronizing(self.sync.missing()) };
             let cause = self.diagnose(self.ring.fault(self.now).unwrap_or_else(sync));

@@ -160,16 +160,24 @@ impl FailureDetector {
     }
 
     /// Whether the lagging member has used up this many sixteenths of both limits, `fail_recv_const` and
-    /// `fail_recv_time`. With fast membership, a stall of 7/8 of `Terms::stall_limit` also counts as `fail_recv_const`
-    /// rotations. Without that rule, slow rotations would let the stall reach `stall_limit` before the count of
-    /// rotations reaches `fail_recv_const`. A new ring would then form and restart that count.
+    /// `fail_recv_time`. With fast membership, a stall of `Terms::longest_lag` also counts as `fail_recv_const`
+    /// rotations.
     fn has_lagged(&self, sixteenths: u64, env: &Env) -> bool {
         let (lasted, part) = (env.now.since(self.lagging_since), |limit: u64| limit.saturating_mul(sixteenths) / 16);
         // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.
         let rotations = self.unpaced.map_or(0, |rotation| lasted.0 / rotation.0.max(1)).max(self.aru_count.into());
-        let is_late = self.is_stalled() && env.terms.is_some_and(|terms| lasted.0 > part(terms.stall_limit.0 / 8 * 7));
+        let is_late = self.is_stalled() && env.terms.is_some_and(|terms| lasted.0 > part(terms.longest_lag().0));
         (is_late || rotations > part(env.config.fail_recv_const.into()))
             && env.now.since(self.progress_at).0 > part(env.config.fail_recv_time.0)
+    }
+
+    /// The time until the lagging member has used up both limits, if the token keeps its speed.
+    fn time_to_failure(&self, env: &Env, now: Instant) -> Span {
+        let lasted = now.since(self.lagging_since);
+        let rotation = self.unpaced.unwrap_or(lasted / u64::from(self.aru_count.max(1)));
+        let by_count = Span(rotation.0.saturating_mul(env.config.fail_recv_const.into()));
+        let limit = env.terms.map_or(by_count, |terms| by_count.min(terms.longest_lag()));
+        (limit - lasted).max(env.config.fail_recv_time - now.since(self.progress_at))
     }
 
     /// The token's aru has advanced, or the ring was installed.
@@ -183,11 +191,13 @@ impl FailureDetector {
     }
 
     /// What keeps the ring from delivering. `forming` is the reason why no ring is installed, if none is.
-    pub fn fault(&self, forming: Option<Fault>, has_peers: bool, config: &TotemConfig, now: Instant) -> Option<Fault> {
-        let stuck = is_overdue(self.progress_at, config, now);
-        let lagging = self.lagging.filter(|(_, visit)| stuck && !is_overdue(*visit, config, now));
+    pub fn fault(&self, forming: Option<Fault>, has_peers: bool, env: &Env, now: Instant) -> Option<Fault> {
+        let stuck = is_overdue(self.progress_at, &env.config, now);
+        let is_lasting = stuck || self.confirmed.is_some();
+        let lagging = self.lagging.filter(|(_, visit)| is_lasting && !is_overdue(*visit, &env.config, now));
         let late = (stuck && has_peers).then_some(Fault::TokenLate);
-        lagging.map(|(member, _)| Fault::NotReceiving(member)).or(forming).or(late)
+        let remaining = env.is_all_evensong().then(|| self.time_to_failure(env, now));
+        lagging.map(|(node, _)| Fault::NotReceiving { node, remaining }).or(forming).or(late)
     }
 
     pub fn is_stalled(&self) -> bool {
@@ -263,6 +273,24 @@ mod tests {
         assert_eq!(rotate(PEER, 5000, u32::MAX, Span(100_000)), [(500, Suspicion::Stalled(PEER))]);
         let failed = (3000, Suspicion::FailedToReceive { rotations: 946 });
         assert_eq!(rotate(me, 5000, u32::MAX, Span(100_000)), [(500, Suspicion::Stalled(me)), failed]);
+    }
+
+    #[test]
+    fn the_reported_time_left_ends_when_the_member_leaves() {
+        // The first limit is `fail_recv_time`, and the second is 2500 rotations of 4 ms.
+        for (rotation_ms, leaves_ms) in [(1, 3000), (4, 10_000)] {
+            let (mut detector, mut env) = (FailureDetector::default(), at(0));
+            (env.config.fail_recv_time, env.features.all_evensong) = (Span::from_millis(3000), true);
+            let mut announced = Vec::new();
+            while !matches!(detector.on_visit(Some(env.me), &env), Some(Suspicion::FailedToReceive { .. })) {
+                if let Some(Fault::NotReceiving { remaining, .. }) = detector.fault(None, true, &env, env.now) {
+                    announced.push(env.now + remaining.expect("all members run evensong"));
+                }
+                env.now = env.now + Span::from_millis(rotation_ms);
+            }
+            let is_on_time = |end: &Instant| end.since(Instant(0)).as_millis().abs_diff(leaves_ms) <= 10;
+            assert!(announced.len() > 2000 && announced.iter().all(is_on_time) && is_on_time(&env.now));
+        }
     }
 
     #[test]

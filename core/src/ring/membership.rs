@@ -96,6 +96,8 @@ pub struct Membership {
     /// Until this time, this node neither sends merge-detects nor merges with classic nodes. It is set when a classic
     /// ring has ended because it carried the token but not the data.
     backs_off_until: Instant,
+    /// The member that received the token but not the data when the last ring ended.
+    lagging: Option<NodeId>,
     rule: QuorumRule,
     round: Round,
     negotiation: Negotiation,

@@ -784,7 +784,12 @@ impl<M> Ring<M> {
 
     /// What keeps the ring itself from delivering. A wait for service synchronization is not reported here.
     pub fn fault(&self, now: Instant) -> Option<Fault> {
-        self.detector.fault(self.membership.fault(self.env.me, now), self.has_peers(), &self.env.config, now)
+        self.detector.fault(self.membership.fault(self.env.me, now), self.has_peers(), &self.env, now)
+    }
+
+    /// Whether the ring is known to wait for a member, even if the token is not overdue yet.
+    pub fn awaits_member(&self, now: Instant) -> bool {
+        self.detector.stalled_member().is_some() || self.membership.awaits_member(now)
     }
 
     /// The membership protocol, for its reports.

@@ -54,6 +54,12 @@ impl Terms {
         self.timeout * 6 / 11
     }
 
+    /// For how long a member may keep missing a frame, however slowly the token rotates. At the stall limit a new ring
+    /// would form, and restart the count of rotations towards `fail_recv_const`.
+    pub fn longest_lag(self) -> Span {
+        self.stall_limit / 8 * 7
+    }
+
     /// The longest hold of an idle token.
     pub fn hold(self) -> Span {
         self.ticks(2).min(HOLD_MIN).max(self.ticks(1))

@@ -69,6 +69,8 @@ pub struct Status {
     /// The sender's promise lasts this many milliseconds from the time at which it received the stamp in `echo`; 0 if
     /// it makes none.
     pub promise_ms: u32,
+    /// How much longer the sender's ring keeps the addressee on probation, in milliseconds. It is only displayed.
+    pub probation_ms: u16,
     /// `totem.config_version`.
     pub config_version: u64,
     /// The members that the sender has rejected, that is, will leave out of the next ring.
@@ -147,6 +149,7 @@ impl StatusFrame {
             writer.u64(status.stamp);
             writer.u64(status.echo);
             writer.u32(status.promise_ms);
+            writer.u16(status.probation_ms);
             writer.u64(status.config_version);
             for nodes in [&status.rejected, &status.released, &status.members, &status.hears] {
                 writer.count(nodes.len());
@@ -175,6 +178,7 @@ impl StatusFrame {
                 stamp: reader.u64("stamp")?,
                 echo: reader.u64("echo")?,
                 promise_ms: reader.u32("promise")?,
+                probation_ms: reader.u16("probation")?,
                 config_version: reader.u64("config_version")?,
                 rejected: sorted_nodes(&mut reader, "rejected")?,
                 released: sorted_nodes(&mut reader, "released")?,

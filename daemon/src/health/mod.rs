@@ -468,7 +468,7 @@ fn config_version(node: &Node, of: u32) -> u64 {
 fn finding_of(Diagnosis { fault, what, .. }: &Diagnosis) -> Option<Finding> {
     let finding = match fault {
         Fault::Unstable { .. } => Finding::new(Kind::Unstable, what),
-        Fault::Probation { remaining, .. } => {
+        Fault::Probation { remaining, .. } | Fault::OwnProbation(remaining) => {
             Finding { figure: remaining.0.div_ceil(1_000_000_000), ..Finding::new(Kind::Probation, "") }
         }
         Fault::MergeBackoff(_) => Finding::new(Kind::DataPath, ""),

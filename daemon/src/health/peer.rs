@@ -67,6 +67,7 @@ impl Left {
     pub fn kind(&self) -> Kind {
         match self.reason {
             Departure::Silent | Departure::Separated => Kind::Silent,
+            Departure::NoData => Kind::DataPath,
             Departure::Stalls => Kind::Stalls,
             Departure::Exited => Kind::Crashed,
             Departure::Stopped => Kind::Stopped,

@@ -42,6 +42,13 @@ impl Membership {
         self.admission.newer_config
     }
 
+    /// Whether the ring has stalled, and a member leaves its status requests unanswered.
+    pub fn awaits_member(&self, now: Instant) -> bool {
+        let leases = &self.monitor.leases;
+        let is_missing = |node: &NodeId| leases.get(*node).is_some_and(|member| member.responses.is_missing());
+        self.is_closed() && self.monitor.stalls.is_stalled(now) && leases.unresponsive(now).iter().any(is_missing)
+    }
+
     /// The members that keep the ring from running, or why no ring is installed.
     pub fn fault(&self, me: NodeId, now: Instant) -> Option<Fault> {
         if let Some(reprieve) = self.reprieve(me, now) {
@@ -64,12 +71,14 @@ impl Membership {
         self.monitor.leases.withholds_until().filter(|_| matters).map(|until| Fault::Withheld(until.since(now)))
     }
 
-    /// Why running nodes are not admitted. Probation counts as a fault only on a leased ring that has several members
-    /// and a majority of the votes. Other rings impose only a short probation.
+    /// Why running nodes, or this one, are not admitted. Probation counts as a fault only on a leased ring that has
+    /// several members and a majority of the votes. Other rings impose only a short probation.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let (nodes, times): (Vec<NodeId>, Vec<Span>) = self.peers.on_probation(now).into_iter().unzip();
         let remaining = times.into_iter().max().filter(|_| self.admission.is_protected);
-        self.peers.exclusion(now).or(remaining.map(|remaining| Fault::Probation { nodes, remaining }))
+        let own = self.peers.iter().map(|(_, peer)| peer.candidacy.imposed(now)).max().filter(|it| *it > Span::ZERO);
+        let probation = remaining.map(|remaining| Fault::Probation { nodes, remaining });
+        self.peers.exclusion(now).or(probation).or(own.map(Fault::OwnProbation))
     }
 
     /// The members that have recently been charged for stalls, except rejected ones. On a leased ring with several

@@ -267,11 +267,14 @@ impl Membership {
                 .collect()
         };
         let ring = self.members.iter().copied().filter(|node| self.shares_ring(*node));
+        let is_on_probation = self.admission.is_protected && !self.shares_ring(to);
+        let probation = if is_on_probation { self.peers.probation_left(to, now) } else { Span::ZERO };
         let status = Status {
             flags: flags | self.monitor.flags(&self.state, now),
             replies,
             echo,
             promise_ms: u32::try_from(promise.as_millis()).unwrap_or(u32::MAX),
+            probation_ms: u16::try_from(probation.as_millis()).unwrap_or(u16::MAX),
             config_version: env.config_version,
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),

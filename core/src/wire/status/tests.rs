@@ -13,13 +13,14 @@ fn nodes() -> impl Strategy<Value = Vec<NodeId>> {
 }
 
 fn frame() -> impl Strategy<Value = StatusFrame> {
-    let status = (any::<(u16, u8, u64, u64, u32, u64)>(), nodes(), nodes(), nodes(), nodes()).prop_map(
-        |((flags, replies, stamp, echo, promise_ms, config_version), rejected, released, members, hears)| Status {
+    let status = (any::<(u16, u8, u64, u64, (u32, u16), u64)>(), nodes(), nodes(), nodes(), nodes()).prop_map(
+        |((flags, replies, stamp, echo, times, config_version), rejected, released, members, hears)| Status {
             flags,
             replies,
             stamp,
             echo,
-            promise_ms,
+            promise_ms: times.0,
+            probation_ms: times.1,
             config_version,
             rejected,
             released,

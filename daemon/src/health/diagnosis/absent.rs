@@ -186,7 +186,7 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
         ),
         (Kind::Probation, _) => (
             nodes.clone(),
-            format!("{are} on probation after a removal; admission needs {} s more of stable contact", reports.worst),
+            format!("{are} on probation after a removal; admission needs {} s more of stable contact", reports.least),
             "evensong history shows the cause. Repair it; restarting the daemon there ends the probation".to_owned(),
         ),
         (Kind::Apart, _) => (

@@ -24,16 +24,18 @@ pub struct Reports<'a> {
     pub pairs: Vec<(u32, u32)>,
     /// The highest measurement in any of the findings.
     pub worst: u64,
+    /// The lowest one. For a countdown, that is the most recent.
+    pub least: u64,
 }
 
 impl<'a> Reports<'a> {
     pub fn new(first: &'a Finding) -> Reports<'a> {
-        Reports { first, pairs: Vec::new(), worst: 0 }
+        Reports { first, pairs: Vec::new(), worst: 0, least: first.figure }
     }
 
     pub fn add(&mut self, reporter: u32, peer: u32, finding: &Finding) {
         self.pairs.push((reporter, peer));
-        self.worst = self.worst.max(finding.figure);
+        (self.worst, self.least) = (self.worst.max(finding.figure), self.least.min(finding.figure));
     }
 
     pub fn reporters(&self) -> Vec<u32> {

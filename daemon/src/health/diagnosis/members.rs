@@ -134,6 +134,10 @@ fn describe(
             format!("{} overloaded: the daemon keeps running about {figure} ms late, which delays messages and can make links look slow or lossy", layout.subject(nodes, "is", "are")),
             "Check the CPU load and swapping there, and on the hypervisor of a virtual machine",
         ),
+        Kind::Probation => (
+            format!("{} on probation after a removal; admission needs {figure} s more of stable contact", layout.subject(nodes, "is", "are")),
+            "evensong history shows the cause. Repair it; restarting the daemon there ends the probation",
+        ),
         Kind::NoSentinel => (
             format!("The sentinel is not running on {names}: a crash there is noticed only after the failure timeout"),
             "The log there says why. Restart that daemon to replace it",

@@ -58,6 +58,22 @@ fn the_member_that_most_others_blame_for_stalls_is_named_with_the_remedy() {
 }
 
 #[test]
+fn a_probation_counts_down_although_the_other_summaries_lag() {
+    let seen = [1, 2].map(|node| [(node, Probation, None, &[3][..]), (node, Heard, None, &[3])]).concat();
+    let mut summaries = summaries(2, &seen);
+    (summaries[0].findings[0].figure, summaries[1].findings[0].figure) = (9, 6);
+    assert!(diagnose_summaries(&layout(3), &summaries)[0].what.contains("needs 6 s more"));
+}
+
+#[test]
+fn a_returning_node_shows_its_own_probation() {
+    let problems =
+        diagnose_summaries(&layout(3), &summaries(1, &[(1, Heard, None, &[2, 3]), (1, Probation, None, &[])]));
+    assert!(problems.iter().map(|it| (it.kind, &it.nodes[..])).eq([(Apart, &[2, 3][..]), (Probation, &[1])]));
+    assert!(problems[1].what.starts_with("n1 is on probation"), "{problems:#?}");
+}
+
+#[test]
 fn a_link_fault_is_located_at_a_node_a_pair_or_the_switch() {
     let down = |reporter, peers: &'static [u32]| (reporter, LinkDown, Some(1), peers);
     expect(

@@ -1,7 +1,7 @@
 //! Health reports and their log lines, on virtual time.
 
 use super::*;
-use crate::health::{Delivery, Report};
+use crate::health::{Delivery, Fault, Report};
 
 const ALL: [u32; 3] = [1, 2, 3];
 
@@ -56,6 +56,31 @@ fn a_failed_node_interrupts_delivery_without_a_stall() {
     cluster.run(10_000);
     expect(&mut cluster, Delivery::Running, "");
     assert_eq!(logged(&cluster, "Message delivery"), 0);
+}
+
+#[test]
+fn the_wait_for_a_member_shows_before_the_token_is_overdue() {
+    let mut cluster = formed();
+    cluster.nodes.remove(&3);
+    cluster.run(1100);
+    expect(&mut cluster, Delivery::Interrupted, "waiting for node 3 (6 s left)");
+}
+
+#[test]
+fn a_returning_node_reports_its_own_probation_until_it_is_admitted() {
+    let mut cluster = formed();
+    cluster.cut = vec![(1, 2), (2, 1), (1, 3), (3, 1)];
+    cluster.run(12_000);
+    cluster.cut.clear();
+    let mut left = Vec::new();
+    for _ in 0..60 {
+        cluster.run(50);
+        if let Some(Fault::OwnProbation(time)) = health(&mut cluster).exclusion.map(|it| it.fault) {
+            left.push(time.as_millis());
+        }
+    }
+    assert!(left.len() >= 5 && left.first() > left.last() && left.iter().all(|ms| *ms <= 1000), "{left:?}");
+    assert_eq!(health(&mut cluster).exclusion, None);
 }
 
 #[test]

@@ -63,6 +63,8 @@ pub struct Candidacy {
     reported: bool,
     /// The part of a probation that the node's answers have covered.
     served: Span,
+    /// What remains of the probation that the node imposes on this one, according to its latest status.
+    imposed: Span,
     /// When the node last answered after a long silence.
     awoke: Instant,
     /// How late an answer may be on the path to the node.
@@ -117,6 +119,11 @@ impl Candidacy {
     pub fn remaining(&self, wait: Span, now: Instant) -> Option<Span> {
         let unbroken = if wait > SHORT_WAIT { wait } else { Span::ZERO };
         Some((unbroken - self.contact(now)?).max(wait.min(SHORT_WAIT) - self.served))
+    }
+
+    /// How much longer the node keeps this one on probation; zero without contact.
+    pub fn imposed(&self, now: Instant) -> Span {
+        self.contact(now).map_or(Span::ZERO, |_| self.imposed)
     }
 
     /// How long the node is known to have been running; `None` if there is no recent sign of it.
@@ -195,6 +202,7 @@ impl Candidacy {
         if raised & flag::ACCEPTED != 0 {
             self.accepted_since = now;
         }
+        self.imposed = Span::from_millis(status.probation_ms.into());
         (self.flags, self.members, self.hears) = (status.flags, status.members, status.hears);
         raised
     }

@@ -80,10 +80,15 @@ impl Peers {
         self[node].candidacy.remaining(self.wait(node, now), now) == Some(Span::ZERO)
     }
 
+    /// The time that remains of a node's probation. Without contact, that is all of it.
+    pub fn probation_left(&self, node: NodeId, now: Instant) -> Span {
+        let wait = self.wait(node, now);
+        self[node].candidacy.remaining(wait, now).unwrap_or(wait)
+    }
+
     /// The running nodes that are on probation, each with the time that remains of it.
     pub fn on_probation(&self, now: Instant) -> Vec<(NodeId, Span)> {
-        let needed =
-            |node: NodeId| self[node].candidacy.remaining(self.wait(node, now), now).unwrap_or(self.wait(node, now));
+        let needed = |node: NodeId| self.probation_left(node, now);
         let waiting = self.nodes(|node, it| it.running(now).is_some() && needed(node) > Span::ZERO);
         waiting.into_iter().map(|node| (node, needed(node))).collect()
     }
@@ -93,7 +98,8 @@ impl Peers {
         let any = |nodes: Vec<NodeId>| Some(nodes).filter(|nodes| !nodes.is_empty());
         let suspect = any(self.nodes(|node, it| it.is_unreachable(now) && self[node].needs_full_size));
         let unreachable = any(self.nodes(|_, it| it.is_unreachable(now)));
-        let not_admitted = any(self.nodes(|node, it| it.contact(now) > Some(self.wait(node, now) + OUTSIDE_TIMEOUT)));
+        let is_overdue = |node: NodeId, it: &Candidacy| it.contact(now) > Some(self.wait(node, now) + OUTSIDE_TIMEOUT);
+        let not_admitted = any(self.nodes(|node, it| is_overdue(node, it) && it.imposed(now) == Span::ZERO));
         suspect
             .map(Fault::MergeBackoff)
             .or(unreachable.map(Fault::PartialConnectivity))

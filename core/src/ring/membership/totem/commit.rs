@@ -13,6 +13,7 @@ use super::negotiation::Negotiation;
 use super::origin::Origin;
 use super::state::{State, Transition};
 use crate::config::DataPath;
+use crate::observation::{Departure, Observation};
 use crate::output::{LogLevel, Output};
 use crate::ring::env::{log, Call, Env, Outputs};
 use crate::ring::membership::admission::candidacy::INTEREST;
@@ -192,6 +193,11 @@ impl Membership {
         self.admission.on_install(&members);
         self.peers.on_install(&members);
         log(outputs, LogLevel::Notice, notices::formed(ring, &joined, &left));
+        let lagging = self.lagging.take();
+        for node in left.iter().copied().filter(|node| lagging == Some(*node) || lagging == Some(env.me)) {
+            let detail = "the token passed, but the data did not".to_owned();
+            outputs.push_back(Observation::Departure { node, reason: Departure::NoData, detail }.into());
+        }
         let failed = self.leaves.finish(&left);
         if failed.is_some() || (left.is_empty() && has_same_members) {
             self.disruptions.record(&left, &env.config, env.now);

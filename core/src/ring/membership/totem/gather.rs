@@ -41,6 +41,7 @@ impl Membership {
         self.counters.gathered += 1;
         self.counters.consecutive_gathers += 1;
         if let Some(member) = call.stalled {
+            self.lagging = Some(member);
             self.peers.suspect_paths(&if member == me { self.view().members.to_vec() } else { vec![member] });
         }
         if call.stalled.is_some() && !self.negotiation.is_leased && env.rules.on(Mutation::CalmGather) {
