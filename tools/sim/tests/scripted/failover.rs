@@ -380,7 +380,7 @@ fn a_cut_between_a_member_and_a_joining_node_during_installation_keeps_the_other
 fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
     // The guests are nodes that join during the fault. With two, the existing ring of three needs every node for
     // quorum. `passes` is the length in bytes of the longest frame that the bad path lets through.
-    for (nodes, guests, passes, within_ms) in [(5, 0, 110, 15_000), (5, 2, 114, 35_000), (16, 0, 160, 31_000)] {
+    for (nodes, guests, passes, within_ms) in [(5, 0, 110, 15_000), (5, 2, 116, 35_000), (16, 0, 160, 31_000)] {
         for (bad, inbound, outbound) in [0, 1].map(|bad| [(bad, true, false), (bad, false, true)]).concat() {
             let mut scenario = Scenario::with(Case { nodes, setting: None, bad }.options());
             scenario.wait_for_one_ring(3000);
