@@ -65,11 +65,13 @@ impl Membership {
         self.on_hearsay(status.members.iter().copied().filter(|_| is_disjoint), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, now);
         // A status shows whether its sender takes part in the merge only if it answers a request that was sent after
-        // the inviting join had been repeated. Before that, the sender may not have received the join.
-        let delay = self.peers[from].contact.delay();
+        // the inviting join had been repeated. Before that, the sender may not have received the join. The proposer's
+        // promises can hold that join back for some time.
+        let (delay, permitted) = (self.peers[from].contact.delay(), self.round.permitted());
         let has_answered = |merge: &Merge| {
             let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
-            is_partner && sent > merge.began + env.config.join * 2 + delay
+            let invited = if merge.proposer == env.me { permitted } else { Some(merge.began) };
+            is_partner && invited.is_some_and(|at| sent > at + env.config.join * 2 + delay)
         };
         self.poll(from, INTEREST, now);
         let is_willing = self.peers[from].candidacy.is_willing(self.state == State::Gather, now);

@@ -110,7 +110,7 @@ impl Membership {
         let members = merged.unwrap_or_else(|| self.remaining(call.env.me));
         let is_new = self.round.propose(&members) && self.permit(&members, call).is_some();
         if is_new {
-            self.round.on_permit();
+            self.round.on_permit(call.env.now);
         }
         is_new
     }

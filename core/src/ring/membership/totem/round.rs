@@ -27,8 +27,8 @@ pub struct Round {
     /// Whether the gather is classic. It stays so, and keeps its lists, after a failed attempt to form the ring.
     is_classic: bool,
     own: Lists,
-    /// Whether this node's promises permit the proposal, so that its closed join may be sent.
-    is_permitted: bool,
+    /// Since when this node's promises permit the proposal, so that its closed join may be sent.
+    permitted: Option<Instant>,
     /// The last lists of each other node.
     others: BTreeMap<NodeId, Lists>,
     began: Instant,
@@ -66,7 +66,7 @@ impl Round {
 
     /// Starts or restarts the gather. Earlier joins of other nodes no longer count as agreement.
     pub fn begin(&mut self, env: &Env) {
-        (self.began, self.awaits_commit, self.is_permitted) = (env.now, false, false);
+        (self.began, self.awaits_commit, self.permitted) = (env.now, false, None);
         self.others.clear();
         if !self.join.is_running() {
             self.join.set(env.now + env.config.join.max(env.config.send_join));
@@ -89,14 +89,19 @@ impl Round {
     /// Sets the proposal of a closed gather. Returns whether this node's promises have yet to permit it.
     pub fn propose(&mut self, members: &[NodeId]) -> bool {
         if !self.is_classic && !self.own.proposed().eq(members.iter().copied()) {
-            (self.own, self.is_permitted) = (Lists::new(members, &[]), false);
+            (self.own, self.permitted) = (Lists::new(members, &[]), None);
         }
-        !self.is_classic && !self.is_permitted
+        !self.is_classic && self.permitted.is_none()
     }
 
     /// Records that this node's promises permit the proposal.
-    pub fn on_permit(&mut self) {
-        self.is_permitted = true;
+    pub fn on_permit(&mut self, now: Instant) {
+        self.permitted = Some(now);
+    }
+
+    /// Since when the closed join has been sent.
+    pub fn permitted(&self) -> Option<Instant> {
+        self.permitted
     }
 
     /// Records the lists of another node.
@@ -142,7 +147,7 @@ impl Round {
     pub fn take_join(&mut self, round_trip: Span, env: &Env) -> Option<Lists> {
         let least = if self.is_classic { Span::ZERO } else { round_trip / 2 };
         self.join.set(env.now + self.intervals(env).0.max(least));
-        (self.is_classic || self.is_permitted).then(|| {
+        (self.is_classic || self.permitted.is_some()).then(|| {
             self.sent = Some(env.now);
             self.own.clone()
         })
