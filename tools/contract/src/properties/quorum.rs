@@ -75,5 +75,6 @@ fn overlap(run: &Run<'_>, winner: usize, ring: &View, loser: usize) -> Option<Pe
     let ended = run.record(loser).views.iter().find(|view| view.at > ring.at && !conflicts(view));
     let winner_lost_quorum = run.record(winner).views.iter().find(|view| view.at > ring.at && !view.quorate);
     let end = ended.into_iter().chain(winner_lost_quorum).map(|view| view.at).min().unwrap_or(Duration::MAX);
-    Some(ring.at..end.min(run.conditions.daemon_end_time(loser, ring.at)))
+    let ends_of_daemons = [winner, loser].map(|node| run.conditions.daemon_end_time(node, ring.at));
+    Some(ring.at..ends_of_daemons.into_iter().fold(end, Duration::min))
 }
