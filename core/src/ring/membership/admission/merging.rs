@@ -267,8 +267,9 @@ impl Membership {
         let suffices = members.len() > hosts.len() && keeps_threshold && self.rule.could_be_quorate(&members);
         // Unless quorum is about to end, there is time to wait for the whole ring of each guest. Former members return
         // together: one that is left out could be fenced, and the others would withhold quorum for their promises to
-        // it.
-        let former = self.monitor.leases.nodes(|member| member.rejected.is_some());
+        // it. The loser of a conflict cannot come with the others.
+        let former =
+            self.monitor.leases.nodes(|it| it.rejected.is_some_and(|cause| !matches!(cause, Cause::Conflict(_))));
         let has_former = is_viable || former.iter().any(|node| members.contains(node));
         let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
         let is_complete = companions.chain(former.iter().filter(|_| has_former)).all(|node| members.contains(node));
