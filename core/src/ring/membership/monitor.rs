@@ -408,7 +408,7 @@ impl Monitor {
         for (node, with) in losers {
             let cause = match self.leases.get(node) {
                 _ if records[&node].is_guest => Cause::Omitted,
-                Some(member) if records[&node].is_silent => silence(member, now),
+                Some(member) if records[&node].is_silent && member.responses.is_missing() => silence(member, now),
                 _ => Cause::Conflict(with),
             };
             self.reject(node, cause, now, scene.outputs);
@@ -422,16 +422,23 @@ impl Monitor {
         Record {
             is_guest: scene.is_guest(node),
             // A member is silent only if it has missed a request, because during short stalls a large ring polls only
-            // the suspects.
-            is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now),
+            // the suspects. An answer at the last moment does not undo a long silence in this stall.
+            is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now)
+                || member.responses.waited(now) >= terms.lease() / 2,
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
+            waits_for_many: self.suspects == 0 && member.flags & flag::WAITING_FOR_MANY != 0,
             is_spare: self.can_spare(&[node], scene),
             is_faulty: is_faulty(member, now),
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
             stalled: scene.peers[node].budget.charges(now).1,
+            is_joining: self.is_joining(member),
             juniority: member.since.since(earliest_since).0 / SAME_AGE.0,
         }
+    }
+
+    fn is_joining(&self, member: &Member) -> bool {
+        member.since > self.stalls.progress()
     }
 
     /// Whether `accuser` has rejected nodes for their stalls, and this node's own evidence agrees for all of them.

@@ -110,6 +110,8 @@ pub struct Record {
     pub is_silent: bool,
     /// Whether another member has rejected the party for stalls, and this node has seen those stalls too.
     pub is_convicted: bool,
+    /// Whether the party waits for several members that all answer this node. It will soon have further conflicts.
+    pub waits_for_many: bool,
     /// Whether the other members are a majority without the party.
     pub is_spare: bool,
     /// Whether the party has missed many requests of this node, and one of them recently.
@@ -121,6 +123,8 @@ pub struct Record {
     pub is_no_accuser: bool,
     /// The stall time charged to the party, which is the level of its bucket in `budget`.
     pub stalled: Span,
+    /// Whether the ring has not delivered since the party joined it.
+    pub is_joining: bool,
     /// How much later than the oldest member the party joined, in units of the monitor's `SAME_AGE`. A newer member
     /// runs fewer resources, so removing it costs less.
     pub juniority: u64,

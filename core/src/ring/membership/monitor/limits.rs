@@ -106,7 +106,7 @@ impl Monitor {
         let culprit =
             self.leases.culprits(4, now).first().copied().filter(|it| is_chargeable && is_faulty(it)).or(stuck);
         // The stall limit protects members. A node that is still joining gets only the failure timeout.
-        let is_joining = |node: NodeId| self.leases.get(node).is_some_and(|it| it.since > self.stalls.progress());
+        let is_joining = |node: NodeId| self.leases.get(node).is_some_and(|it| self.is_joining(it));
         let culprit = culprit.filter(|node| waited >= limit || is_joining(*node));
         if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(&[*node], scene)) {
             self.reject(node, Cause::StallLimit(waited), now, scene.outputs);
