@@ -54,11 +54,11 @@ impl Peers {
 
     /// The record of a node whose daemon has the incarnation `run`. If that daemon has restarted, the stalls charged to
     /// the node are cleared. So is `needs_full_size`, because the new daemon may have a lower `netmtu`, and then sends
-    /// smaller frames.
+    /// smaller frames. The next request is due at once, so that the new daemon does not join a lesser ring first.
     pub fn meet(&mut self, node: NodeId, run: Incarnation) -> &mut Peer {
         let peer = self.entry(node);
         if peer.run.replace(run).is_some_and(|before| before != run) {
-            (peer.budget, peer.needs_full_size) = Default::default();
+            (peer.budget, peer.needs_full_size, peer.contact.sent) = Default::default();
         }
         peer
     }
