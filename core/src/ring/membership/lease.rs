@@ -395,6 +395,9 @@ impl Leases {
             member.released = true;
             self.promises.release(node, member.incarnation, u64::MAX);
         }
+        if matches!(cause, Cause::Ended | Cause::Left) {
+            self.promises.release_inherited(node);
+        }
         // That member waits for this node to step down, so relying on the rest of its promise would only prolong the
         // gap.
         if cause == Cause::RejectsThisNode {

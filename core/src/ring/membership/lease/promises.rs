@@ -210,6 +210,12 @@ impl Promises {
         is_dropped
     }
 
+    /// Drops the previous daemon's promise to a member whose daemon has ended. That daemon was on a ring with this one,
+    /// so it was the holder or has succeeded it.
+    pub fn release_inherited(&mut self, node: NodeId) {
+        self.needs_record |= self.inherited.remove(&node).is_some();
+    }
+
     /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`, whether or not that ring uses
     /// fast membership. A delayed leave message of an earlier daemon has a lower sequence number than the promise, and
     /// drops nothing.
