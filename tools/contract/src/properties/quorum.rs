@@ -61,8 +61,8 @@ fn overlaps(run: &Run<'_>) -> Vec<Overlap> {
 }
 
 /// The period, from the installation of `ring`, in which both `winner` and `loser` stay quorate. It also ends when
-/// `loser` is in a later ring with `winner`, or, with `two_node` or after an override, in a ring without `winner`.
-/// `None` if there is no such period.
+/// `loser` is in a later ring with `winner`, or in a new ring without it. That ring starts an overlap of its own, with
+/// the roles reversed, except with `two_node` or after an override. `None` if there is no such period.
 fn overlap(run: &Run<'_>, winner: usize, ring: &View, loser: usize) -> Option<Period> {
     let may_split = run.cluster.quorum.two_node || run.overrides().any(|(at, _)| at <= ring.at);
     let conflicts = |view: &View| {
@@ -71,10 +71,10 @@ fn overlap(run: &Run<'_>, winner: usize, ring: &View, loser: usize) -> Option<Pe
         let has_changed_too = !has_winner && may_split;
         view.quorate && !is_later_merge && !has_changed_too
     };
-    run.view_at(loser, ring.at).filter(|view| conflicts(view))?;
-    let ended = run.record(loser).views.iter().find(|view| view.at > ring.at && !conflicts(view));
+    let stale = run.view_at(loser, ring.at).filter(|view| conflicts(view))?;
+    let has_won = |view: &View| view.ring > stale.ring && !view.members.contains(winner);
+    let ended = run.record(loser).views.iter().find(|view| view.at > ring.at && (!conflicts(view) || has_won(view)));
     let winner_lost_quorum = run.record(winner).views.iter().find(|view| view.at > ring.at && !view.quorate);
     let end = ended.into_iter().chain(winner_lost_quorum).map(|view| view.at).min().unwrap_or(Duration::MAX);
-    let ends_of_daemons = [winner, loser].map(|node| run.conditions.daemon_end_time(node, ring.at));
-    Some(ring.at..ends_of_daemons.into_iter().fold(end, Duration::min))
+    Some(ring.at..end.min(run.conditions.daemon_end_time(loser, ring.at)))
 }
