@@ -94,7 +94,9 @@ pub(super) struct Heartbeat {
     failing: bool,
     /// Whether the link gets repeated pings that measure its quality.
     watched: bool,
-    /// Whether `ration` applies, which it does only to the last good link to a peer.
+    /// Whether the peer has no other good link.
+    is_last: bool,
+    /// Whether `ration` applies, which it does only to such a link.
     is_rationed: bool,
     pub ration: Ration,
     throttle: PingThrottle,
@@ -120,8 +122,10 @@ impl Heartbeat {
     }
 
     /// Starts or stops the repeated pings that measure the link's quality, and sets the throttle for all extra pings.
-    pub fn watch(&mut self, watched: bool, is_rationed: bool, throttle: PingThrottle) {
-        (self.watched, self.is_rationed, self.throttle) = (watched, is_rationed, throttle);
+    /// `is_last` is true if the peer has no other good link.
+    pub fn watch(&mut self, watched: bool, is_last: bool, throttle: PingThrottle, now: Instant) {
+        (self.watched, self.is_last, self.throttle) = (watched, is_last, throttle);
+        self.is_rationed = self.ration.applies(self.up, now) && is_last;
     }
 
     /// Whether the link gets repeated pings, because its quality is being measured or a pong is overdue.
@@ -186,10 +190,11 @@ impl Heartbeat {
             let Span(silence) = self.waiting.map_or(Span(0), |since| last.since(since));
             interval = interval.min(self.overdue_after().max(shortest).max(Span(silence / BACKOFF_DIVISOR)));
         }
-        let mut next = (last + interval).max(self.next_extra(false));
+        let mut next = (last + interval).max(self.next_extra(false, settings));
         // A failing link that still answers is pinged at the same rate as one whose quality is being measured.
         if self.watched || (self.failing && self.pongs > 0) {
-            next = next.min((last + shortest.max(settings.ping_interval / WATCH_RATE)).max(self.next_extra(true)));
+            let interval = shortest.max(settings.ping_interval / WATCH_RATE);
+            next = next.min((last + interval).max(self.next_extra(true, settings)));
         }
         next.min(last + self.regular_interval(settings)).max(last + SPACING)
     }
@@ -200,11 +205,21 @@ impl Heartbeat {
     }
 
     /// The earliest time for an extra ping.
-    fn next_extra(&self, is_measurement: bool) -> Instant {
-        let after_reply = self.last_ping.filter(|_| self.waiting.is_some()).map(|last| last + self.round_trip.latest());
-        match self.is_rationed {
-            true => self.ration.next(is_measurement).max(after_reply.unwrap_or_default()),
-            false => Instant(0),
+    fn next_extra(&self, is_measurement: bool, settings: &LinkSettings) -> Instant {
+        let Some(last) = self.last_ping.filter(|_| self.is_last) else { return Instant(0) };
+        let rationed = if self.is_rationed { self.ration.next(is_measurement) } else { Instant(0) };
+        rationed.max(last + self.least_gap(settings))
+    }
+
+    /// The least time between two pings on the last good link. Data cannot avoid that link, and a late pong may be
+    /// waiting in a queue that further pings would lengthen. So they follow the round trip. If the link has lost no
+    /// ping lately, a queue is likelier than loss, and the first repeat waits for a quarter of the ping timeout.
+    fn least_gap(&self, settings: &LinkSettings) -> Span {
+        let is_first_repeat = self.waiting == self.last_ping && self.streak > settings.pong_count;
+        match self.up {
+            true if is_first_repeat => self.overdue_after().max(settings.ping_timeout / 4),
+            true => self.round_trip.latest() * 4,
+            false => self.round_trip.latest() * u64::from(self.is_rationed && self.waiting.is_some()),
         }
     }
 
@@ -333,6 +348,22 @@ mod tests {
             heartbeat.tick(&settings, now);
         }
         times
+    }
+
+    #[test]
+    fn the_last_link_is_measured_no_faster_than_its_round_trip_allows() {
+        let pings_in_ten_seconds = |is_last: bool| {
+            let settings = LinkSettings::new(LinkId(0), Span::from_millis(3000));
+            let (mut heartbeat, mut now, mut pings) = (Heartbeat::default(), Instant(0), 0);
+            while now < Instant(0) + Span::from_millis(10_000) {
+                heartbeat.watch(true, is_last, PingThrottle::default(), now);
+                let ping = heartbeat.on_ping_sent(&settings, now);
+                heartbeat.on_pong(ping, false, &settings, now + Span::from_millis(50));
+                (now, pings) = (heartbeat.next_ping(&settings), pings + 1);
+            }
+            pings
+        };
+        assert!(pings_in_ten_seconds(true) < 60 && pings_in_ten_seconds(false) >= 200);
     }
 
     #[test]

@@ -149,13 +149,8 @@ impl Host {
             // Ping frequently in the grace period, and while the link's quality is undecided. Only frequent pings can
             // distinguish a lossy link from a long queue before the grace period ends.
             let in_grace = unreachable && self.chosen.has(link);
-            let is_strained = link.heartbeat.ration.applies(link.heartbeat.is_up(), now);
-            let is_rationed = is_strained && good.len() == u32::from(good.has(link));
-            link.heartbeat.watch(
-                in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()),
-                is_rationed,
-                local.throttle,
-            );
+            let is_watched = in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled());
+            link.heartbeat.watch(is_watched, good.len() == u32::from(good.has(link)), local.throttle, now);
         }
         let seq = if self.sent_data { local.seq } else { 0 };
         self.links.iter_mut().for_each(|link| link.advance(seq, local, now));
