@@ -44,9 +44,15 @@ fn a_node_stays_behind_a_limit_on_the_packet_rate_although_messages_are_sent() {
     assert_eq!(outcomes(THREE, 30, "limit 2 to 6 packets/s")[0], RUNS);
 }
 
-/// Pings alone take half of this rate, so chance decides some runs. Real corosync loses a node in one of three runs even
-/// at twice the rate.
+/// Pings alone take half of this rate.
 #[test]
-fn two_nodes_mostly_stay_together_with_six_packets_per_second() {
-    assert!(3 * outcomes(TWO, 3, "limit 2 to 6 packets/s")[0] >= 2 * RUNS);
+fn two_nodes_stay_together_with_six_packets_per_second() {
+    assert_eq!(outcomes(TWO, 3, "limit 2 to 6 packets/s")[0], RUNS);
+}
+
+/// One round of MTU probes occupies this path for 1.5 s, so chance decides some runs. Real corosync keeps the node in two
+/// of three.
+#[test]
+fn three_nodes_mostly_stay_together_with_sixteen_kilobits_per_second() {
+    assert!(3 * outcomes(THREE, 3, "limit 2 to 16 kbit/s")[0] >= 2 * RUNS);
 }

@@ -59,12 +59,14 @@ pub struct Contact {
     pub sent: Option<Instant>,
     /// When this node last sent a request.
     asked: Instant,
-    /// The requests since the last reply.
+    /// The requests since the last reply, and when the first of them was sent.
     unanswered: u32,
+    awaited: Instant,
     /// The least time until a request is repeated on a path that loses some of them. The cause may be a limit on the
     /// packet rate, and requests must then leave room for the token.
     pub backoff: Span,
-    /// The longer of the backoff and the round trip, up to `longest_spacing`.
+    /// The longer of the backoff and the round trip, up to `longest_spacing`. See `on_sign` for a round trip that is
+    /// still open.
     spacing: Span,
 }
 
@@ -96,9 +98,9 @@ impl Contact {
         Pace { backoff: self.backoff, round_trip: if is_recent { round_trip } else { Span::ZERO } }
     }
 
-    /// Whether any status has left within the backoff. A reply renews the promises as well as a request does.
+    /// Whether any status has left within the spacing. A reply renews the promises as well as a request does.
     pub fn is_backing_off(&self, now: Instant) -> bool {
-        self.sent.is_some_and(|sent| now.since(sent) < self.backoff) && now.since(self.asked) < self.backoff * 2
+        self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
     }
 
     /// Sets the longest backoff, because the path limits its packet rate.
@@ -113,7 +115,16 @@ impl Contact {
             (self.backoff, self.spacing, self.unanswered) = Default::default();
             self.round_trip.forget_peak();
         }
+        self.awaited = if self.unanswered == 0 { now } else { self.awaited };
         (self.asked, self.unanswered) = (now, self.unanswered.saturating_add(1));
+    }
+
+    /// Records that a new status has arrived. The path is not cut, so unanswered requests may be waiting in a queue.
+    /// Their age then stands for the round trip, which only a reply can measure.
+    fn on_sign(&mut self, terms: Option<Terms>, now: Instant) {
+        if let Some(terms) = terms.filter(|_| self.unanswered > 0) {
+            self.spacing = self.spacing.max(now.since(self.awaited).min(terms.ticks(BACKOFF_TICKS)));
+        }
     }
 
     /// Records the reply to the frame that this node `sent`. The backoff grows if that frame was the last request, and
@@ -191,6 +202,7 @@ impl Exchange {
         else {
             if !contact.is_current(terms, now) {
                 contact.echo = echo;
+                contact.on_sign(terms, now);
             }
             return Receipt::Unproven;
         };
@@ -206,6 +218,7 @@ impl Exchange {
         }
         (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
         contact.echo = echo;
+        contact.on_sign(terms, now);
         Receipt::Fresh(sent.min(now))
     }
 }
@@ -227,5 +240,15 @@ mod tests {
             [799, 800].map(|later| contact.is_busy(at(ms + later)))
         });
         assert_eq!(waits, [[true, false], [false, false]]);
+    }
+
+    #[test]
+    fn unanswered_requests_slow_down_only_if_the_node_is_still_heard() {
+        let (at, timeout) = (|ms| Instant(0) + Span::from_millis(ms), Span::from_millis(8000));
+        let (mut contact, terms) = (Contact::default(), Some(Terms { timeout, stall_limit: timeout }));
+        [1000, 1200, 1400].into_iter().for_each(|ms| contact.on_request(terms, at(ms)));
+        assert!(!contact.is_busy(at(1401)));
+        contact.on_sign(terms, at(1500));
+        assert_eq!([1899, 1900].map(|ms| contact.is_busy(at(ms))), [true, false]);
     }
 }
