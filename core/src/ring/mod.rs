@@ -287,11 +287,11 @@ impl<M> Ring<M> {
         self.detector.on_input(&self.env);
         log_any(outputs, LogLevel::Warning, self.detector.take_warning(&self.env));
         while let Some(due) = self.next_deadline().filter(|due| *due <= now) {
-            self.sender.follow_path(|node| self.membership.pace(node, now));
             if let Some(suspicion) = self.detector.poll(due) {
                 self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call));
-            } else if self.sender.poll(due, self.activity(), &self.env, outputs) {
-                if self.is_operational() {
+            } else if self.sender.expire(due) {
+                let (activity, pace) = (self.activity(), |successor| self.membership.pace(successor, now));
+                if self.sender.on_timer(pace, activity, &self.env, outputs) && self.is_operational() {
                     let ring = self.membership.view().ring;
                     self.hold.repeat_cancel(self.outbox.has_sendable(), ring, &self.env, outputs);
                 }

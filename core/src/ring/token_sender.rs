@@ -49,12 +49,12 @@ impl Activity {
     }
 }
 
-/// What the status frames of fast membership have shown about the path to a node.
+/// What the status frames of fast membership have shown about the token's path.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Pace {
-    /// The time between status requests, if the path loses some of them.
+    /// The time between status requests to the successor, if that path loses some of them.
     pub backoff: Span,
-    /// The current round trip; zero if it is unknown.
+    /// The longest current round trip to any member; zero if none is known.
     pub round_trip: Span,
 }
 
@@ -70,6 +70,8 @@ pub struct TokenSender {
     /// The durations of the last loaded rotations, newest last; zero for those that loss or a hold prolonged.
     loaded: [Span; 3],
     last: Option<(NodeId, Bytes)>,
+    /// When that token or its latest copy was sent.
+    sent: Instant,
     timer: Timer,
     /// The number of retransmissions of the last token. `hasten` resets it.
     retries: u32,
@@ -78,7 +80,7 @@ pub struct TokenSender {
     limit: RateLimit,
     /// The number of retransmissions of all tokens.
     total: u64,
-    /// The path to the successor.
+    /// The path as of the last expiry of the timer.
     pace: Pace,
     jitter: Jitter,
 }
@@ -132,14 +134,31 @@ impl TokenSender {
         self.transmit(activity, env, outputs);
     }
 
-    /// Retransmits the token if the timer expires at `due`.
-    pub fn poll(&mut self, due: Instant, activity: Activity, env: &Env, outputs: &mut Outputs) -> bool {
-        let expired = self.timer.expire(due);
-        if expired {
-            (self.retries, self.copies, self.total) = (self.retries + 1, self.copies + 1, self.total + 1);
-            self.transmit(activity, env, outputs);
+    /// Handles the expiry of the timer, and returns whether it has retransmitted the token. `pace` takes the successor.
+    ///
+    /// A copy that leaves before the token can be back only lengthens the queues of a slow path. The round trip is often
+    /// measured after the timer was set, so it is checked here.
+    pub fn on_timer(
+        &mut self,
+        pace: impl FnOnce(NodeId) -> Pace,
+        activity: Activity,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) -> bool {
+        self.pace = self.last.as_ref().map(|(to, _)| pace(*to)).unwrap_or_default();
+        let earliest = self.sent.after(self.pace.round_trip.min(longest_wait(env)));
+        if env.now < earliest {
+            self.timer.set(earliest);
+            return false;
         }
-        expired
+        (self.retries, self.copies, self.total) = (self.retries + 1, self.copies + 1, self.total + 1);
+        self.transmit(activity, env, outputs);
+        true
+    }
+
+    /// Stops the timer and returns true if it expires at `due`. [`TokenSender::on_timer`] must follow.
+    pub fn expire(&mut self, due: Instant) -> bool {
+        self.timer.expire(due)
     }
 
     fn transmit(&mut self, activity: Activity, env: &Env, outputs: &mut Outputs) {
@@ -152,18 +171,17 @@ impl TokenSender {
             if let Some(tick) = tick.filter(|tick| self.retries > 0 && timeout >= *tick) {
                 timeout = tick - self.jitter.below(tick / 3);
             }
-            let Pace { backoff, round_trip } = self.pace;
+            let backoff = self.pace.backoff;
             if self.retries >= EAGER_RETRIES && backoff > Span::ZERO {
                 timeout = timeout.max(backoff / 4 + self.jitter.below(backoff / 2));
             }
-            // A copy that leaves before the token can be back only lengthens the queues of a slow path. The rotation
-            // time is not measured on an idle ring, and rises slowly.
-            let longest = env.configured.token_retransmit.min(env.rotation_limit() / 4);
-            timeout = timeout.max(self.rotation.max(round_trip * u64::from(self.retries > 0)).min(longest));
+            let longest = longest_wait(env);
+            timeout = timeout.max(self.rotation.min(longest));
             if self.limit.is_evident() && self.copies >= QUICK_COPIES {
                 let pause = PAUSE.min(longest);
                 timeout = timeout.max(pause - self.jitter.below(pause / 4));
             }
+            self.sent = env.now;
             self.timer.set(env.now.after(timeout));
             send(outputs, to, token);
         }
@@ -173,11 +191,6 @@ impl TokenSender {
     pub fn hasten(&mut self, activity: Activity, env: &Env) {
         self.retries = 0;
         self.timer.hasten(env.now.after(self.next_timeout(activity, env)));
-    }
-
-    /// Takes the pace of the path to the successor, for the next retransmission.
-    pub fn follow_path(&mut self, of: impl Fn(NodeId) -> Pace) {
-        self.pace = self.last.as_ref().map(|(to, _)| of(*to)).unwrap_or_default();
     }
 
     /// The token is back at this node, or the ring has ended.
@@ -230,6 +243,11 @@ impl TokenSender {
     pub fn next_timer(&self) -> Timer {
         self.timer
     }
+}
+
+/// The longest time for which a slow path may postpone a retransmission.
+fn longest_wait(env: &Env) -> Span {
+    env.configured.token_retransmit.min(env.rotation_limit() / 4)
 }
 
 /// Estimates how long a rotation takes when no token is lost. Short samples weigh more than long ones, because a

@@ -24,9 +24,11 @@ impl Membership {
         self.monitor.leases.suspends_quorum()
     }
 
-    /// How far frames to `node` that are only repeated must be apart.
-    pub fn pace(&self, node: NodeId, now: Instant) -> Pace {
-        self.peers[node].contact.pace(now)
+    /// What the statuses show about the path of a token that this node sends to `successor`.
+    pub fn pace(&self, successor: NodeId, now: Instant) -> Pace {
+        let round_trips =
+            self.monitor.leases.active().map(|(node, _)| self.peers[node].contact.current_round_trip(now));
+        Pace { backoff: self.peers[successor].contact.backoff, round_trip: round_trips.max().unwrap_or_default() }
     }
 
     /// Whether the ring is leased and has at least two other members, which are a majority without this node.

@@ -8,7 +8,6 @@
 //! contact.
 
 use crate::ring::terms::Terms;
-use crate::ring::token_sender::Pace;
 use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
 use crate::wire::status::{Incarnation, Status};
@@ -91,11 +90,15 @@ impl Contact {
         self.spacing
     }
 
-    /// What the statuses show about the path. A round trip counts only while they keep confirming it.
-    pub fn pace(&self, now: Instant) -> Pace {
+    /// The round trip while the statuses keep confirming it, and otherwise zero.
+    pub fn current_round_trip(&self, now: Instant) -> Span {
         let round_trip = self.round_trip.latest().min(self.spacing);
         let is_recent = self.heard.is_some_and(|heard| now.since(heard) <= round_trip * 3);
-        Pace { backoff: self.backoff, round_trip: if is_recent { round_trip } else { Span::ZERO } }
+        if is_recent {
+            round_trip
+        } else {
+            Span::ZERO
+        }
     }
 
     /// Whether any status has left within the spacing. A reply renews the promises as well as a request does.
