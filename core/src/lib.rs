@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 pub mod config;
+pub mod containment;
 pub mod features;
 pub mod flight;
 pub mod flow;

@@ -15,9 +15,7 @@ mod stderr;
 mod syslog;
 mod targets;
 
-use std::cell::Cell;
 use std::io::Write;
-use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicU64, AtomicU8, Ordering};
 use std::sync::mpsc::{self, Receiver, SyncSender, TrySendError};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -310,24 +308,12 @@ pub fn flush(timeout: Duration) -> bool {
     QUEUE.get().is_none_or(|queue| queue.flush(timeout))
 }
 
-thread_local! {
-    /// Whether the thread is inside [`contain_panic`].
-    static CONTAINED: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Runs `work` and returns `None` if it panics. Only for code that leaves no state behind, such as a decoder.
-pub fn contain_panic<T>(work: impl FnOnce() -> T) -> Option<T> {
-    let outer = CONTAINED.replace(true);
-    let result = catch_unwind(AssertUnwindSafe(work));
-    CONTAINED.set(outer);
-    result.ok()
-}
-
 /// Installs a hook that logs a panic, waits for the log and the flight recorder to be written, and aborts: a daemon
-/// whose state is unknown must not go on. A panic inside `contain_panic` is only logged, at debug level.
+/// whose state is unknown must not go on. A panic inside `contain_panic` is only logged at debug level,
+/// because the owner of the failed part reports it.
 pub fn abort_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
-        if CONTAINED.get() {
+        if evensong_core::containment::is_contained() {
             return log(Level::Debug, Subsystem::Main, panic.to_string());
         }
         log_from(Level::Emerg, Subsystem::Main, panic.to_string(), (module_path!(), file!(), line!()));

@@ -184,7 +184,7 @@ fn only_a_contained_panic_is_survived() {
     if std::env::var_os("EVENSONG_TEST_PANIC").is_some() {
         nix::sys::resource::setrlimit(nix::sys::resource::Resource::RLIMIT_CORE, 0, 0).expect("a lower limit");
         abort_on_panic();
-        assert_eq!(contain_panic(|| panic!("in a decoder")), None::<()>);
+        assert!(evensong_core::containment::contain_panic(|| panic!("in a decoder")).is_err());
         println!("survived");
         panic!("elsewhere");
     }

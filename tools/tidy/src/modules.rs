@@ -6,7 +6,7 @@ use crate::references::References;
 /// Top-level modules, with one string for each layer, lowest first. A module may import from lower layers. Within a
 /// layer, modules that are joined by `+` may import each other, and those separated by a space may not.
 const CORE: &[&str] = &[
-    "time+seq+run+flight",
+    "time+seq+run+flight containment",
     "wire round_trip",
     "pack+map+config+links features votes observation",
     "health",

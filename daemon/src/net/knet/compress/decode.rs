@@ -2,10 +2,10 @@
 
 use std::io::Read;
 
+use evensong_core::containment::contain_panic;
 use ruzstd::decoding::FrameDecoder;
 
 use super::{Model, FRAME_MAX};
-use crate::log::contain_panic;
 
 /// The largest zstd window that is accepted. A limit is needed because the decoder buffers a whole window before it
 /// yields output. libknet's windows are no larger than the frame, and evensong's are 128 KiB.
@@ -35,8 +35,8 @@ impl Decompressor {
         // The extra byte distinguishes a full frame from a longer stream.
         self.buffer.resize(FRAME_MAX + 1, 0);
         // The decoders are third-party code that parses a peer's bytes, so a panic in one must not end the daemon.
-        match contain_panic(|| decode(model, data, &mut self.buffer)).flatten() {
-            Some(len @ 1..=FRAME_MAX) => Ok(&self.buffer[..len]),
+        match contain_panic(|| decode(model, data, &mut self.buffer)) {
+            Ok(Some(len @ 1..=FRAME_MAX)) => Ok(&self.buffer[..len]),
             _ => Err(DecompressError::Invalid(model)),
         }
     }
