@@ -52,7 +52,7 @@ pub fn dump(dir: &Path) -> io::Result<PathBuf> {
     let _ignored = fs::remove_file(&link);
     symlink(&path, &link)?;
     fs::rename(&link, dir.join(LINK))?;
-    remove_old_dumps(dir);
+    remove_old_dumps(dir, &name);
     Ok(path)
 }
 
@@ -61,15 +61,15 @@ fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     io::Write::write_all(&mut file, bytes)
 }
 
-/// Removes all but the newest `FILES_MAX` dumps.
-fn remove_old_dumps(dir: &Path) {
+/// Removes all but `FILES_MAX` dumps, of which the one called `newest` has just been written. Whatever an error leaves
+/// behind, the next dump removes.
+fn remove_old_dumps(dir: &Path, newest: &str) {
     let Ok(list) = fs::read_dir(dir) else { return };
     let names = list.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned());
     let mut names: Vec<String> = names.filter(|name| name.starts_with(PREFIX)).collect();
-    // The names contain the time, so this sorts by age.
-    names.sort();
+    // The names contain the time. A later one than that of the newest dump dates from before the clock was set back.
+    names.sort_by_cached_key(|name| (name.as_str() <= newest, name.clone()));
     for name in names.iter().rev().skip(FILES_MAX) {
-        // After a failure, the next dump tries again.
         let _ignored = fs::remove_file(dir.join(name));
     }
 }
@@ -90,6 +90,16 @@ mod tests {
         assert!(flight::decode(&fs::read(path).expect("the file exists")).is_ok());
         assert_eq!(fs::read_dir(dir.path()).expect("a directory").count(), FILES_MAX + 1);
     }
+
+    #[test]
+    fn a_new_dump_is_kept_although_the_others_have_later_dates() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let name = |second: u32| dir.path().join(format!("{PREFIX}2999-01-01T00:00:{second}-7"));
+        (10..20).for_each(|second| fs::write(name(second), "").expect("the file is written"));
+        let path = dump(dir.path()).expect("the dump is written");
+        assert_eq!([path, name(10), name(11)].map(|path| path.exists()), [true, false, true]);
+    }
+
     #[test]
     fn dumps_at_the_same_time_do_not_disturb_each_other() {
         let dir = tempfile::tempdir().expect("a directory");
