@@ -99,7 +99,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
 /// Connects to the CFG service. Corosync prints the error code as a name for some actions (`by_name`), and as a number
 /// for the others.
 fn connect(by_name: bool) -> Result<Session, Failure> {
-    Session::open(Service::Cfg).map_err(|error| {
+    Session::open_command(Service::Cfg).map_err(|error| {
         let code = if by_name { code_name(error) } else { error.code().to_string() };
         Failure::connect(&format!("Could not initialize corosync configuration API error {code}"), error)
     })

@@ -71,7 +71,9 @@ fn hint(error: Status) -> String {
         Status::Access => "Permission denied: only root and the users and groups listed in uidgid { } may connect\n\
              Only the primary group counts. For a supplementary one, run: sg GROUP -c COMMAND"
             .to_owned(),
-        Status::NoResources => "The daemon has reached its connection limit".to_owned(),
+        Status::NoResources => {
+            "The daemon lacks connections, descriptors or memory: its log names the cause".to_owned()
+        }
         _ => format!("{} from {socket}", code_name(error)),
     }
 }

@@ -23,7 +23,7 @@ const STATISTICS: u32 = 1;
 impl Maps {
     /// Connects to the configuration map, which also has the services' runtime state.
     pub fn config() -> Result<Maps, Status> {
-        Session::open(Service::Cmap).map(|session| Maps { session, map: 0, has_bulk: OnceLock::new() })
+        Session::open_command(Service::Cmap).map(|session| Maps { session, map: 0, has_bulk: OnceLock::new() })
     }
 
     /// Connects to the statistics map.

@@ -76,14 +76,16 @@ impl Cluster {
     pub fn connect() -> Result<Cluster, Failure> {
         let failed = |words: &'static str| move |error| Failure::connect(words, error);
         let maps = Maps::config().map_err(failed("Cannot initialize CMAP service"))?;
-        let quorum = Session::open(Service::Quorum).map_err(failed("Cannot initialize QUORUM service"))?;
-        let cfg = Session::open(Service::Cfg).map_err(failed("Cannot initialise CFG service"))?;
+        let quorum = Session::open_command(Service::Quorum).map_err(failed("Cannot initialize QUORUM service"))?;
+        let cfg = Session::open_command(Service::Cfg).map_err(failed("Cannot initialise CFG service"))?;
         let probed = quorum.ask(quorum::Request::Model { model: 0 });
         let has_provider = matches!(probed, Ok(Some(ControlAnswer::Quorum(quorum::Answer::Provider { there: true }))));
         let provider = maps.text("quorum.provider").ok().flatten().unwrap_or_default();
         let (mut votes, mut own) = (None, 0);
         if has_provider {
-            votes = Some(Session::open(Service::Votequorum).map_err(failed("Cannot initialise VOTEQUORUM service"))?);
+            votes = Some(
+                Session::open_command(Service::Votequorum).map_err(failed("Cannot initialise VOTEQUORUM service"))?,
+            );
             let node = maps.number("runtime.votequorum.this_node_id").ok().flatten();
             own = node.and_then(|node| u32::try_from(node).ok()).unwrap_or_default();
         }

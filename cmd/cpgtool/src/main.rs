@@ -39,7 +39,7 @@ fn main() -> ExitCode {
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
     let open = |service, what: &str| {
-        Session::open(service).map_err(|error| {
+        Session::open_command(service).map_err(|error| {
             Failure::connect(&format!("Could not initialize {what} API error {}", error.code()), error)
         })
     };

@@ -87,8 +87,8 @@ impl Source {
             failure
         };
         let (config, statistics) = (Maps::config().map_err(failed)?, Maps::statistics().map_err(failed)?);
-        let groups = Session::open(Service::Cpg).map_err(failed)?;
-        let ring = Session::open(Service::Quorum).map_err(failed)?;
+        let groups = Session::open_command(Service::Cpg).map_err(failed)?;
+        let ring = Session::open_command(Service::Quorum).map_err(failed)?;
         ring.ask(quorum::Request::Model { model: 1 }).map_err(failed)?;
         Ok(Source { cluster: Cluster::connect()?, config, statistics, groups, ring, before: None })
     }

@@ -26,7 +26,7 @@ pub fn run_dir() -> PathBuf {
 }
 
 /// Connects to the daemon and maps the shared memory. [`Status::Timeout`] if it does not answer within `timeout`.
-pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
+pub fn establish(run_dir: &Path, hello: Hello, timeout: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
     let address = UnixAddr::new(&run_dir.join(SOCKET_NAME)).map_err(|_| Status::Library)?;
     let fd = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).map_err(error_code)?;
     // The listen backlog of a stalled daemon fills up, and `connect` then blocks for as long as the send timeout
@@ -39,7 +39,6 @@ pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) ->
         Errno::EAGAIN if timeout.is_some() => Status::Timeout,
         _ => error_code(error),
     })?;
-    let hello = hello(service);
     match retry(|| send(fd.as_raw_fd(), &hello.to_bytes(), MsgFlags::MSG_NOSIGNAL)) {
         // `EPIPE`: a daemon that is out of descriptors sends its refusal and closes the socket without reading the
         // hello. The refusal can still be read.
@@ -62,7 +61,8 @@ pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) ->
     Ok((fd, memory))
 }
 
-fn hello(service: Service) -> Hello {
+/// The request for an ordinary connection.
+pub fn hello(service: Service) -> Hello {
     // Buffers are normally resident only as far as they are used, but a process that locks its memory pays for all of
     // them. It may do so after it has connected, so services without bulk data never ask for large ones.
     let has_bulk_data = matches!(service, Service::Cpg | Service::Evs | Service::Saf);

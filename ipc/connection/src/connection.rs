@@ -46,7 +46,16 @@ impl Connection {
 
     /// Connects to the daemon in `run_dir`. [`Status::Timeout`] if it does not answer the handshake within `timeout`.
     pub fn connect_to(run_dir: &Path, service: Service, timeout: Option<Duration>) -> Result<Connection, Status> {
-        connect::establish(run_dir, service, timeout).map(|(socket, memory)| Connection::new(socket, memory))
+        let established = connect::establish(run_dir, connect::hello(service), timeout);
+        established.map(|(socket, memory)| Connection::new(socket, memory))
+    }
+
+    /// Connects with the flag that admits an operator to the daemon's reserve.
+    pub(crate) fn connect_command(service: Service, timeout: Duration) -> Result<Connection, Status> {
+        let mut hello = connect::hello(service);
+        hello.flags |= evensong_proto::Hello::COMMAND;
+        connect::establish(&connect::run_dir(), hello, Some(timeout))
+            .map(|(socket, memory)| Connection::new(socket, memory))
     }
 
     /// Makes calls return [`Status::Timeout`] if the daemon does not answer in time. It may still execute them.

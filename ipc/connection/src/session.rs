@@ -26,6 +26,11 @@ impl Session {
         Ok(Session { connection, service })
     }
 
+    /// The same for one of evensong's commands, which an operator can run although the daemon has reached its limits.
+    pub fn open_command(service: Service) -> Result<Session, Status> {
+        Connection::connect_command(service, HANDSHAKE_TIMEOUT).map(|connection| Session { connection, service })
+    }
+
     /// Calls cmap, cfg, quorum or votequorum. An answer without a value is `None`.
     pub fn ask(&self, request: impl Into<ControlRequest>) -> Result<Option<ControlAnswer>, Status> {
         self.connection.ask(self.service, &request.into())

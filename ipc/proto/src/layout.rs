@@ -203,7 +203,7 @@ pub struct Hello {
     pub service: u32,
     /// The client's process id in its own pid namespace.
     pub pid: u32,
-    /// [`Hello::COUNTS_WAKEUPS`] and [`Hello::SMALL_BUFFERS`]; 0 up to 0.4.0.
+    /// [`Hello::COUNTS_WAKEUPS`], [`Hello::SMALL_BUFFERS`] and [`Hello::COMMAND`]; 0 up to 0.4.0.
     pub flags: u32,
 }
 
@@ -215,6 +215,8 @@ impl Hello {
     pub const COUNTS_WAKEUPS: u32 = 1;
     /// The client asks for the layout of [`Welcome::accept_small`].
     pub const SMALL_BUFFERS: u32 = 2;
+    /// The client is one of evensong's commands, for which the daemon keeps a reserve beyond its limits.
+    pub const COMMAND: u32 = 4;
 
     /// The message as it goes over the socket.
     #[inline]
