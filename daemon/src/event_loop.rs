@@ -54,7 +54,8 @@ use self::tasks::ReloadState;
 use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
-use crate::health::Health;
+use crate::failures::{self, Operation};
+use crate::health::Guarded;
 use crate::history::{event, Record};
 use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
 use crate::net::Transport;
@@ -62,7 +63,7 @@ use crate::process::RunDir;
 use crate::sentinel::Sentinel;
 use crate::sys::scheduling::{cpu_time, is_real_time};
 use crate::sys::wait::epoll_wait;
-use crate::tasks::{Task, Tasks};
+use crate::tasks::Tasks;
 use crate::watchdog::Watchdog;
 use network::Network;
 
@@ -81,6 +82,9 @@ const RETRY: Duration = Duration::from_millis(25);
 const TOKEN_SOON: Duration = Duration::from_micros(500);
 /// Longest sleep while frames wait for the ring sequence number to be stored.
 const STORE_POLL: Duration = Duration::from_millis(1);
+/// The pause of an idle loop after a failed system call has left a descriptor ready. The loop would otherwise spin, at
+/// real-time priority.
+const FAILURE_PAUSE: Duration = Duration::from_millis(5);
 /// Most connections that one poll closes.
 const CLOSES_MAX: u64 = 8;
 /// Time for serving clients before the network and the timers get their turn, however many clients there are.
@@ -161,6 +165,8 @@ pub struct EventLoop<S: Environment> {
     tasks: Tasks,
     /// Whether a background task is reading the configuration for a reload.
     reading: ReloadState,
+    /// When to try again to restore the run directory.
+    restore_at: Option<Instant>,
     delays: Delays,
     env: S,
     clock: Clock,
@@ -188,7 +194,7 @@ impl<S: Environment> EventLoop<S> {
         listeners: Vec<Listener>,
         signals: SignalFd,
         net: Option<Box<dyn Transport>>,
-        health: Health,
+        health: Guarded,
         env: S,
     ) -> io::Result<EventLoop<S>> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
@@ -224,6 +230,7 @@ impl<S: Environment> EventLoop<S> {
             outputs: Outputs::new(health),
             tasks,
             reading: ReloadState::default(),
+            restore_at: None,
             delays: Delays::default(),
             env,
             clock,
@@ -291,6 +298,12 @@ impl<S: Environment> EventLoop<S> {
         if worked {
             return self.poll_descriptors(Some(Duration::ZERO));
         }
+        if failures::take_may_spin() {
+            self.ipc.clients.wake_deferred();
+            self.outputs.iterations.stop(Instant::now());
+            std::thread::sleep(FAILURE_PAUSE);
+            self.outputs.iterations.start(Instant::now());
+        }
         if !self.spin_for_work()? {
             self.sleep()?;
         }
@@ -353,7 +366,7 @@ impl<S: Environment> EventLoop<S> {
 
     fn shut_down(&mut self, status: u8, text: String) {
         if self.stop.replace(status).is_none() {
-            self.outputs.health.history.add(Record::new(event::STOP, text));
+            self.outputs.health.history().add(Record::new(event::STOP, text));
         }
     }
 
@@ -535,6 +548,7 @@ impl<S: Environment> EventLoop<S> {
             (retry || self.stop.is_some()).then_some(RETRY),
             (!self.outputs.effects.outbox.is_empty()).then_some(STORE_POLL),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
+            self.restore_at.map(|due| due.saturating_duration_since(now.system)),
             self.outputs.health.deadline().map(|due| due.saturating_duration_since(now.system)),
         ];
         self.poll_descriptors(waits.into_iter().chain(timers).flatten().min())?;
@@ -565,7 +579,8 @@ impl<S: Environment> EventLoop<S> {
         if let Some(since) = sleep_start {
             let now = Instant::now();
             self.outputs.iterations.start(now);
-            self.outputs.health.on_wakeup((now - since).saturating_sub(wait.unwrap_or(Duration::MAX)), now);
+            let delay = (now - since).saturating_sub(wait.unwrap_or(Duration::MAX));
+            self.outputs.health.with(|health| health.on_wakeup(delay, now));
         }
         if let Some(network) = &mut self.network {
             let only_clients =
@@ -582,7 +597,7 @@ impl<S: Environment> EventLoop<S> {
                 TOKEN_NET => self.on_transport_ready(),
                 TOKEN_TASKS => self.finish_tasks(),
                 TOKEN_SENTINEL => self.sentinel.iter_mut().for_each(Sentinel::on_hangup),
-                TOKEN_RUN_DIR => self.tasks.begin(Task::RestoreRunDir(Arc::clone(self.env.run_dir()))),
+                TOKEN_RUN_DIR => self.restore_run_dir(false),
                 TOKEN_CLOCK => self.clock.acknowledge(),
                 // Closing a connection frees megabytes. After `CLOSES_MAX` of them, further client events are skipped,
                 // and the next poll reports them again.
@@ -593,13 +608,16 @@ impl<S: Environment> EventLoop<S> {
         if self.acceptor.deadline().is_some_and(|due| due <= Instant::now()) {
             self.accept_some();
         }
+        if self.restore_at.take_if(|due| *due <= Instant::now()).is_some() {
+            self.restore_run_dir(true);
+        }
         self.tick_transport();
         self.update_sentinel();
         Ok(())
     }
 
     fn take_signals(&mut self) {
-        while let Ok(Some(info)) = self.signals.read_signal() {
+        while let Some(Some(info)) = failures::check(Operation::Poll, self.signals.read_signal()) {
             match Signal::try_from(info.ssi_signo as i32) {
                 Ok(Signal::SIGHUP) => self.on_sighup(),
                 Ok(Signal::SIGUSR1 | Signal::SIGUSR2) => self.log_statistics(),

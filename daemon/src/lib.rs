@@ -3,7 +3,8 @@
 //! `args` parses the command line and `config` the configuration file. `log` writes messages, `process` handles
 //! daemonizing and persistent state, `ipc` serves local clients, and `net` talks to other nodes. `event_loop` connects
 //! all of them to the protocol core. `sentinel` is the child process that reports a crash or stall. `health` diagnoses
-//! faults, and `history` records them. `compare` predicts what a reload would change.
+//! faults, `failures` lists the daemon's own errors for it, and `history` records both. `compare` predicts what a reload
+//! would change.
 
 mod args;
 pub mod compare;
@@ -11,6 +12,7 @@ mod config;
 mod effects;
 mod error;
 mod event_loop;
+mod failures;
 pub mod health;
 pub mod history;
 mod ipc;
@@ -24,6 +26,7 @@ mod stats;
 mod sys;
 mod tasks;
 mod version;
+mod wakeup;
 mod watchdog;
 
 use std::io::Write;

@@ -7,12 +7,17 @@ use evensong_core::output::Reading;
 use evensong_proto::Value;
 use nix::time::{clock_gettime, ClockId};
 
+use crate::failures::{self, Operation};
+
 /// Returns the cmap edits that publish a resource's current value; none if it cannot be read.
 pub fn measure(reading: Reading) -> Vec<MapEdit> {
+    let read = |path: &str| {
+        failures::check(Operation::Measure, read_to_string(path).map_err(|error| format!("{path}: {error}")))
+    };
     let value = match reading {
-        Reading::MemoryUsed => read_to_string("/proc/meminfo").ok().and_then(|text| memory_used(&text)).map(Value::U32),
+        Reading::MemoryUsed => read("/proc/meminfo").and_then(|text| memory_used(&text)).map(Value::U32),
         Reading::Load15Min => {
-            read_to_string("/proc/loadavg").ok().and_then(|text| load(&text)).map(|load| Value::Double(load.to_bits()))
+            read("/proc/loadavg").and_then(|text| load(&text)).map(|load| Value::Double(load.to_bits()))
         }
     };
     let keys = value.map(|value| [("current", value), ("last_updated", Value::U64(monotonic_nanos()))]);

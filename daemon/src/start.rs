@@ -20,7 +20,7 @@ use crate::args::Args;
 use crate::config::{self, DaemonConfig, Severity, Source};
 use crate::error::{exit, Error};
 use crate::event_loop::{Environment, EventLoop};
-use crate::health::{Health, Setup};
+use crate::health::{Guarded, Health, Setup};
 use crate::history::{event, History, Record};
 use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, write_stderr, Level, Subsystem};
@@ -130,11 +130,11 @@ fn serve(
     state: State,
     version: &str,
 ) -> Result<u8, Error> {
-    let health = Health::start(Setup::new(&config), version);
+    let health = Guarded::new(Health::start(Setup::new(&config), version));
     let (dir, socket) = (run_dir.path(), run_dir.listen().map_err(system("listen for clients"))?);
     let mut listeners = vec![native::listener(socket, run_dir.socket_path())];
     listeners.extend(config.foreign_ipc.listen(dir));
-    process::prepare(&config.system, config.limits.clients_max);
+    process::prepare(&config.system, config.limits.clients_max + Limits::RESERVE);
     let (work_dir, writer) = (config.system.state_dir.clone(), Writer::new(state, config.node.last_ring_seq));
     let lock_memory = config.system.lock_memory;
     let (promises, inherited) = PromiseRecord::open(dir, &config.node);

@@ -10,11 +10,13 @@ use std::sync::mpsc::{channel, Receiver, Sender};
 use std::sync::Arc;
 use std::time::Duration;
 
-use nix::sys::eventfd::{EfdFlags, EventFd};
+use evensong_core::containment::contain_panic;
 
 use crate::config::{self, DaemonConfig, Keys, Problem, Severity, Source};
+use crate::failures::{self, Operation};
 use crate::log::{self, flight, Subsystem};
 use crate::process::RunDir;
+use crate::wakeup::Wakeup;
 
 /// How long opening the log's files may take before that counts as failed.
 const REOPEN_MAX: Duration = Duration::from_secs(5);
@@ -29,8 +31,8 @@ pub enum Task {
     /// Write the flight recorder (the blackbox) into this directory. Ticket 0 means that no client waits for the
     /// result.
     Dump(u64, PathBuf),
-    /// Restore the files of the run directory.
-    RestoreRunDir(Arc<RunDir>),
+    /// Restore the files of the run directory. After a failed attempt, the socket is replaced even if its file exists.
+    RestoreRunDir { dir: Arc<RunDir>, has_failed: bool },
 }
 
 /// The result of a [`Task`].
@@ -52,50 +54,46 @@ pub enum TaskResult {
 pub struct Tasks {
     sender: Sender<TaskResult>,
     done: Receiver<TaskResult>,
-    wakeup_fd: Arc<EventFd>,
+    wakeup_fd: Arc<Wakeup>,
 }
 
 impl Tasks {
     /// Creates the handle, with no task running.
     pub fn new() -> io::Result<Tasks> {
         let (sender, done) = channel();
-        Ok(Tasks {
-            sender,
-            done,
-            wakeup_fd: Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?),
-        })
+        Ok(Tasks { sender, done, wakeup_fd: Arc::new(Wakeup::new()?) })
     }
 
     /// Starts a task. If no thread can be started, a failed result is queued instead.
     pub fn begin(&self, task: Task) {
-        let (sender, wakeup_fd) = (self.sender.clone(), Arc::clone(&self.wakeup_fd));
-        let report = move |done| {
-            // Both fail only when the loop is gone.
-            let _sent = sender.send(done);
-            let _signalled = wakeup_fd.arm();
+        let (work, sender, wakeup_fd) = (task.clone(), self.sender.clone(), Arc::clone(&self.wakeup_fd));
+        let run_and_report = move || {
+            // The channel is closed only when the loop is gone.
+            if sender.send(run(work)).is_ok() {
+                wakeup_fd.signal();
+            }
         };
-        let (work, report_later) = (task.clone(), report.clone());
-        let thread = std::thread::Builder::new().name("task".to_owned());
-        if let Err(error) = thread.spawn(move || report_later(run(work))) {
+        if let Err(error) = std::thread::Builder::new().name("task".to_owned()).spawn(run_and_report) {
             log::error!(Subsystem::Main, "Cannot start a thread for a background task: {error}");
-            report(match task {
+            let failed = match task {
                 Task::Read(..) => TaskResult::Read(Err(format!("cannot start a thread: {error}"))),
                 Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, false),
                 Task::Dump(ticket, _) => TaskResult::Dumped(ticket, None),
-                Task::RestoreRunDir(_) => TaskResult::RunDirRestored(Err(error)),
-            });
+                Task::RestoreRunDir { .. } => TaskResult::RunDirRestored(Err(error)),
+            };
+            self.sender.send(failed).expect("this handle owns the receiver");
+            self.wakeup_fd.try_signal();
         }
     }
 
     /// The eventfd that wakes the event loop.
-    pub fn wakeup_fd(&self) -> Arc<EventFd> {
+    pub fn wakeup_fd(&self) -> Arc<Wakeup> {
         Arc::clone(&self.wakeup_fd)
     }
 
     /// Takes the results of the finished tasks.
     pub fn take(&self) -> Vec<TaskResult> {
-        // Resets the eventfd. The read fails with EAGAIN if it was not signalled.
-        let _count = self.wakeup_fd.read();
+        self.wakeup_fd.reset();
         self.done.try_iter().collect()
     }
 }
@@ -111,7 +109,7 @@ fn run(task: Task) -> TaskResult {
         Task::Read(source, before) => TaskResult::Read(read(source, &before).map(Box::new)),
         Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, log::reopen_and_wait(REOPEN_MAX)),
         Task::Dump(ticket, dir) => TaskResult::Dumped(ticket, dump(&dir)),
-        Task::RestoreRunDir(dir) => TaskResult::RunDirRestored(dir.restore()),
+        Task::RestoreRunDir { dir, has_failed } => TaskResult::RunDirRestored(dir.restore(has_failed)),
     }
 }
 
@@ -129,7 +127,12 @@ fn dump(dir: &Path) -> Option<PathBuf> {
 }
 
 fn read(source: Source, before: &Keys) -> Result<DaemonConfig, String> {
-    let outcome = config::reload(source, before);
+    // All nodes read the same file, so a panic in its parser must not end them.
+    let reload = || contain_panic(|| config::reload(source, before));
+    let outcome = failures::watch(Operation::Reload, "a file or the name service", reload).map_err(|panic| {
+        log::error!(Subsystem::Config, "Reload failed with an internal error: {panic}");
+        format!("internal error: {panic}")
+    })?;
     let report = |problem: &Problem| log::log(problem.severity.into(), Subsystem::Config, problem.for_log());
     outcome
         .problems

@@ -18,11 +18,12 @@ use std::time::{Duration, Instant};
 use evensong_core::map::Map;
 use evensong_core::output::Recovery;
 use evensong_proto::Value;
-use nix::sys::eventfd::EventFd;
 use nix::sys::reboot::{reboot, RebootMode};
 
+use crate::failures::{self, Operation};
 use crate::log::{self, Subsystem};
 use crate::sys::{scheduling, watchdog};
+use crate::wakeup::Wakeup;
 
 /// The cmap key for the device's path.
 const DEVICE: &str = "resources.watchdog_device";
@@ -82,7 +83,7 @@ fn timeout(map: &Map) -> u32 {
 impl Watchdog {
     /// Starts the thread if cmap names a watchdog device. The thread signals `wakeup_fd` to probe the event loop, which
     /// must respond with [`Watchdog::answer`].
-    pub fn begin(map: &Map, wakeup_fd: Arc<EventFd>) -> Option<Watchdog> {
+    pub fn begin(map: &Map, wakeup_fd: Arc<Wakeup>) -> Option<Watchdog> {
         let path = map.get(DEVICE).and_then(Value::as_text).filter(|path| !matches!(*path, "" | "off"))?;
         let (orders, receiver) = channel();
         let answered = Arc::new(AtomicBool::new(true));
@@ -91,6 +92,7 @@ impl Watchdog {
             Ok(device) => device.run(&receiver, &thread_answered, &wakeup_fd),
             Err(error) => {
                 let path = path.display();
+                failures::set(Operation::Watchdog, format!("{path}: {error}"));
                 log::error!(Subsystem::Wd, "Cannot open watchdog {path}: {error}; running without a watchdog");
             }
         };
@@ -104,6 +106,7 @@ impl Watchdog {
                 Some(Watchdog { orders, answered, thread })
             }
             Err(error) => {
+                failures::set(Operation::Watchdog, &error);
                 log::error!(Subsystem::Wd, "Cannot start the watchdog thread: {error}; running without a watchdog");
                 None
             }
@@ -173,7 +176,7 @@ impl Device {
     }
 
     /// Probes the loop and sends keepalives until the daemon ends.
-    fn run(mut self, orders: &Receiver<Order>, answered: &AtomicBool, wakeup: &EventFd) {
+    fn run(mut self, orders: &Receiver<Order>, answered: &AtomicBool, wakeup: &Wakeup) {
         let (mut next_probe, mut missed, mut stopped) = (Instant::now(), 0, false);
         loop {
             if Instant::now() >= next_probe {
@@ -185,9 +188,8 @@ impl Device {
                         "The event loop is stalled: watchdog keepalives are suspended until it resumes"
                     );
                 }
-                // This fails only if the eventfd's counter is full. The eventfd is then readable, and so wakes the loop
-                // anyway.
-                let _woken = wakeup.arm();
+                // After a failure, the next probe tries again.
+                wakeup.try_signal();
             }
             match orders.recv_timeout(next_probe.saturating_duration_since(Instant::now())) {
                 Ok(Order::Disarm) => return self.disarm(),
@@ -212,6 +214,10 @@ impl Device {
 
     fn send_keepalive(&mut self) {
         let written = self.file.write_all(KEEPALIVE);
+        match &written {
+            Ok(()) => failures::clear(Operation::Watchdog),
+            Err(error) => failures::set(Operation::Watchdog, format!("{}: {error}", self.path.display())),
+        }
         let known = std::mem::replace(&mut self.failing, written.is_err());
         if let Some(error) = written.err().filter(|_| !known) {
             log::error!(Subsystem::Wd, "Cannot send a keepalive to watchdog {}: {error}", self.path.display());
@@ -231,7 +237,6 @@ impl Device {
 mod tests {
     use super::*;
     use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
-    use nix::sys::eventfd::EfdFlags;
     use std::os::fd::AsFd;
 
     /// Returns the bytes written to a mock device after `probes` probes. `answers` says whether the event loop answers
@@ -242,14 +247,14 @@ mod tests {
         device.timeout = Duration::from_millis(20);
         let (orders, receiver) = channel();
         let answered = Arc::new(AtomicBool::new(false));
-        let wakeup_fd = Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC).expect("a descriptor"));
+        let wakeup_fd = Arc::new(Wakeup::new().expect("a descriptor"));
         let (thread_answered, thread_wakeup) = (answered.clone(), wakeup_fd.clone());
         let thread = std::thread::spawn(move || device.run(&receiver, &thread_answered, &thread_wakeup));
         let watchdog = Watchdog { orders, answered, thread };
         for _ in 0..probes {
             let mut fds = [PollFd::new(wakeup_fd.as_fd(), PollFlags::POLLIN)];
             assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "timed out waiting for a probe");
-            wakeup_fd.read().expect("the eventfd is readable");
+            wakeup_fd.reset();
             if answers {
                 watchdog.answer();
             }

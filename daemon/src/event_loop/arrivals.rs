@@ -9,6 +9,7 @@ use nix::sys::epoll::{EpollEvent, EpollFlags};
 use nix::unistd::geteuid;
 
 use super::{Environment, EventLoop, TOKEN_CLIENT};
+use crate::failures::{self, Operation};
 use crate::ipc::{Accepted, Gate, Progress};
 
 /// The maximum number of handshake steps per poll. It ensures that a flood of connections cannot monopolize the loop.
@@ -35,6 +36,7 @@ impl<S: Environment> EventLoop<S> {
         let event = EpollEvent::new(EpollFlags::EPOLLIN | EpollFlags::EPOLLRDHUP, TOKEN_CLIENT | u64::from(id.0));
         if let Err(error) = self.epoll.add(client.connection.fd(), event) {
             self.ipc.clients.remove(id);
+            failures::record(Operation::Accept, error);
             return self.refused(&format!("Cannot watch the connection of process {peer_pid}: {error}"));
         }
         self.input(Input::Connect { client: id, service, pid });

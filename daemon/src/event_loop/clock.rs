@@ -9,6 +9,7 @@ use evensong_core::time::Instant as CoreInstant;
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
+use crate::failures::{self, Operation};
 use crate::ipc::Now;
 use crate::sys::clock::time_since_boot;
 
@@ -45,8 +46,8 @@ impl Clock {
 
     /// Clears the readiness of the descriptor after a resume.
     pub fn acknowledge(&self) {
-        // The read fails with ECANCELED, and the timer stays armed.
-        let _cancelled = self.resume.wait();
+        // The read fails with ECANCELED, which `wait` takes for success, and the timer stays armed.
+        failures::check(Operation::Poll, self.resume.wait());
     }
 }
 

@@ -81,7 +81,7 @@ impl<S: Environment> EventLoop<S> {
         };
         let ended = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
         self.delays.add(Pause { ended, length });
-        self.outputs.health.on_pause(length, now);
+        self.outputs.health.with(|health| health.on_pause(length, now));
         // Log monitors match this corosync message, so the wording must stay.
         let text = format!(
             "Corosync main process was not scheduled (@{ended}) for {:.4} ms (threshold is {:.4} ms). \

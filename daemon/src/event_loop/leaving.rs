@@ -8,6 +8,7 @@ use evensong_core::output::LogLevel;
 use evensong_proto::ids::ClientId;
 
 use super::{Environment, EventLoop};
+use crate::failures::{self, Operation};
 use crate::history::{event, Record};
 
 /// How long the requests of a disconnected client may stay blocked. This is longer than the default
@@ -31,7 +32,7 @@ impl<S: Environment> EventLoop<S> {
         self.active.retain(|(active, _)| *active != id);
         if let Some(client) = self.ipc.clients.get(id) {
             // Otherwise epoll would keep reporting the hang-up.
-            let _watched = self.epoll.delete(client.connection.fd());
+            failures::check(Operation::Poll, self.epoll.delete(client.connection.fd()));
             client.gone = true;
         }
         self.ipc.poll_reader(id);
@@ -84,7 +85,7 @@ impl<S: Environment> EventLoop<S> {
                 let text = format!("Connection of process {} closed: {reason}", client.peer_pid);
                 self.disconnects.offer(&text, Instant::now(), |line| {
                     self.env.log(LogLevel::Warning, "IPC", line);
-                    self.outputs.health.history.add(Record::new(event::CLIENT, line));
+                    self.outputs.health.history().add(Record::new(event::CLIENT, line));
                 });
             }
             self.forget(id);

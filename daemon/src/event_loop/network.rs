@@ -108,7 +108,7 @@ impl<S: Environment> EventLoop<S> {
                     run.frames().for_each(|frame| network.arrived.note(Direction::In, frame));
                 }
                 if let Some((node, sign)) = LivenessSign::of(run.frame(0)) {
-                    self.outputs.health.on_sign(node, sign, now.system);
+                    self.outputs.health.with(|health| health.on_sign(node, sign, now.system));
                 }
                 if ends_with_token(&run) {
                     self.serve_before_token(now);
@@ -191,7 +191,7 @@ impl<S: Environment> EventLoop<S> {
                             [buffers.receive, buffers.send].map(|bytes| u32::try_from(bytes).unwrap_or(u32::MAX));
                         self.input(Input::SocketBuffers { receive, send });
                     }
-                    self.outputs.health.on_links(&links, Instant::now());
+                    self.outputs.health.with(|health| health.on_links(&links, Instant::now()));
                     self.input(Input::Links(links));
                 }
             }

@@ -14,7 +14,7 @@ use evensong_shm::Body;
 use super::iteration::IterationTimer;
 use super::network::Network;
 use crate::effects::Effects;
-use crate::health::Health;
+use crate::health::{Guarded, Health};
 use crate::ipc::{Burst, Event, Fault, Fragment, Router, Server, Submitted};
 use crate::stats::{longest_iteration, HealthKeys, IpcKeys};
 
@@ -28,7 +28,7 @@ pub struct Outputs {
     /// Measures `stats.loop.longest_iteration_us`.
     pub iterations: IterationTimer,
     /// The health diagnosis, which receives the node's observations.
-    pub health: Health,
+    pub health: Guarded,
     health_keys: HealthKeys,
     /// The node's health report, on its way to [`Health::review`].
     report: Option<Box<Report>>,
@@ -36,7 +36,7 @@ pub struct Outputs {
 
 impl Outputs {
     /// Starts with no pending work.
-    pub fn new(health: Health) -> Outputs {
+    pub fn new(health: Guarded) -> Outputs {
         let (effects, ipc_keys, iterations, health_keys) = Default::default();
         Outputs { effects, ipc_keys, iterations, health, health_keys, report: None }
     }
@@ -87,7 +87,9 @@ impl Outputs {
                 Output::ControlEvent { to, event } => server.deliver(to, &Event::Control(&event)),
                 Output::Reply { client, reply } => server.reply(client, &reply),
                 Output::Disconnect { client, reason } => server.clients.close(client, Fault::slow(reason)),
-                Output::Observed(observation) => self.health.observe(*observation, Instant::now()),
+                Output::Observed(observation) => {
+                    self.health.with(|health| health.observe(*observation, Instant::now()))
+                }
                 Output::Health(report) => self.report = Some(report),
                 Output::Log(event) => effects.log.push(*event),
                 Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
@@ -106,7 +108,7 @@ impl Outputs {
                     effects.clear_schedmiss |= cleared.schedmiss;
                     if cleared.schedmiss {
                         self.iterations.clear();
-                        self.health.forget_pause();
+                        self.health.with(Health::forget_pause);
                     }
                     effects.clear_knet |= cleared.knet;
                     if cleared.ipc {
@@ -148,7 +150,7 @@ impl RequestRouter<'_> {
         self.outputs.route(node, server, Submitted::default());
         let report = self.outputs.report.take().expect("the node must answer every health check");
         let net = self.network.as_mut().map(|network| &mut *network.net as _);
-        self.outputs.health.review(node, *report, net, server, now.0);
+        self.outputs.health.with(|health| health.review(node, *report, net, server, now.0));
     }
 
     /// Resets knet's counters if a client has asked for that.
@@ -176,7 +178,7 @@ impl Router for RequestRouter<'_> {
             if self.outputs.health.on_query(system) {
                 self.review(node, server, (system, now));
             }
-            edits.extend(self.outputs.health_keys.refresh(&self.outputs.health, system));
+            edits.extend(self.outputs.health_keys.refresh(&mut self.outputs.health, system));
         }
         Input::Map(edits)
     }

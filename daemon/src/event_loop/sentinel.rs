@@ -27,7 +27,7 @@ impl<S: Environment> EventLoop<S> {
                 self.env.log(LogLevel::Warning, "MAIN", &format!("Cannot start the sentinel: {error}. {CONSEQUENCE}"))
             }
         }
-        self.outputs.health.lacks_sentinel = self.sentinel.is_none();
+        self.outputs.health.with(|health| health.lacks_sentinel = self.sentinel.is_none());
         self.node.handle(Input::Map(vec![stats::sentinel(self.sentinel.is_some())]), self.now().core);
     }
 
@@ -47,7 +47,8 @@ impl<S: Environment> EventLoop<S> {
         }
         sentinel.brief(self.network.as_ref().map(|network| &*network.net));
         if let Some(status) = sentinel.reap() {
-            (self.sentinel, self.outputs.health.lacks_sentinel) = (None, true);
+            self.sentinel = None;
+            self.outputs.health.with(|health| health.lacks_sentinel = true);
             let text = format!("The sentinel has ended ({status}). {CONSEQUENCE}; restart the daemon to replace it");
             self.env.log(LogLevel::Warning, "MAIN", &text);
             self.input(Input::Map(vec![stats::sentinel(false)]));

@@ -10,7 +10,8 @@ use nix::sys::epoll::{EpollEvent, EpollFlags};
 use super::network::Network;
 use super::{Environment, EventLoop, TOKEN_NET};
 use crate::config::{self, DaemonConfig};
-use crate::health::Setup;
+use crate::failures::{self, Operation};
+use crate::health::{Health, Setup};
 use crate::ipc::Router;
 use crate::net;
 use crate::tasks::{Task, TaskResult};
@@ -38,7 +39,7 @@ impl<S: Environment> EventLoop<S> {
         if std::mem::take(&mut self.outputs.effects.wants_salt) && offers_session() {
             let mut salt = Salt::default();
             // Without random bytes there are no session keys, and the ring keeps using knet's standard encryption.
-            if getrandom::fill(&mut salt).is_ok() {
+            if failures::check(Operation::Random, getrandom::fill(&mut salt)).is_some() {
                 self.node.handle(Input::Salt(Box::new(salt)), self.now().core);
                 self.route();
             }
@@ -72,7 +73,7 @@ impl<S: Environment> EventLoop<S> {
             let update = self.outputs.router(&mut self.network).refresh_stats(&key, &mut self.node, &mut self.ipc, now);
             self.input(update);
         }
-        if let Some(summary) = self.outputs.health.outgoing.take() {
+        if let Some(summary) = self.outputs.health.take_outgoing() {
             self.input(Input::Summary(summary));
         }
         for reading in std::mem::take(&mut self.outputs.effects.readings) {
@@ -98,7 +99,7 @@ impl<S: Environment> EventLoop<S> {
         match self.reading {
             ReloadState::None => {
                 self.set_reading(ReloadState::Once);
-                self.outputs.health.on_reload_started();
+                self.outputs.health.with(Health::on_reload_started);
                 self.tasks.begin(Task::Read(self.env.source(), config::active_keys(self.node.map())));
             }
             ReloadState::Once | ReloadState::Again => self.reading = ReloadState::Again,
@@ -132,7 +133,7 @@ impl<S: Environment> EventLoop<S> {
                         Ok((setup, reload)) => (Ok(setup), Some(reload)),
                         Err(error) => (Err(error), None),
                     };
-                    self.outputs.health.on_reloaded(setup, Instant::now());
+                    self.outputs.health.with(|health| health.on_reloaded(setup, Instant::now()));
                     self.input(Input::Reloaded(reload));
                 }
                 TaskResult::Dumped(ticket, path) => {

@@ -10,12 +10,14 @@ use std::sync::mpsc::{sync_channel, Receiver, RecvTimeoutError, SyncSender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use evensong_core::containment::contain_panic;
 use nix::sys::statvfs::statvfs;
 use nix::unistd::{access, AccessFlags};
 
 use super::setup::Setup;
 use super::summary::{Finding, Kind};
 use crate::config::{self, Concern, Host, Problem, Source};
+use crate::failures::{self, Operation};
 use crate::log::{self, Subsystem};
 use crate::net::path_mtu::path_mtu_to;
 use crate::net::TransportKind;
@@ -66,9 +68,14 @@ impl Inspector {
         let own = Shared { baseline: Arc::new(Baseline { setup, addresses: Addresses::new() }), findings: Vec::new() };
         let (shared, (wake, woken)) = (Arc::new(Mutex::new(own.clone())), sync_channel(1));
         let for_thread = Arc::clone(&shared);
-        if let Err(error) =
-            std::thread::Builder::new().name("inspector".to_owned()).spawn(move || run(&for_thread, &woken))
-        {
+        let work = move || {
+            if let Err(panic) = contain_panic(|| run(&for_thread, &woken)) {
+                lock(&for_thread).findings.clear();
+                super::guard::report_panic(&panic);
+            }
+        };
+        if let Err(error) = std::thread::Builder::new().name("inspector".to_owned()).spawn(work) {
+            failures::set(Operation::Diagnosis, &error);
             log::warning!(Subsystem::Main, "Cannot start a thread to check the configuration file: {error}");
         }
         Inspector { shared, own, wake }

@@ -75,7 +75,7 @@ impl ClientWatch {
             Some(Finding { figure: reader.queued as u64, ..Finding::new(Kind::ClientBehind, title(reader.pid)) })
         };
         let limit = server
-            .exhausted_limit(server.limits().ring_buffer_size.into())
+            .exhausted_limit(server.limits().ring_buffer_size.into(), 0)
             .map(|key| Finding::new(Kind::ClientLimit, key));
         blocked.or_else(behind).into_iter().chain(limit).collect()
     }

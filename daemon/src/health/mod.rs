@@ -12,9 +12,11 @@
 //! | `summary` | defines the findings and their encoding |
 //! | `diagnosis` | derives the problems from all summaries |
 //! | `alarms` | writes the problems to the log and the history |
+//! | `guard` | stops all this after a panic |
 
 mod alarms;
 pub mod diagnosis;
+mod guard;
 mod inspector;
 mod link;
 mod local;
@@ -40,6 +42,7 @@ use serde_json::json;
 
 use self::alarms::{Alarms, Circumstances};
 use self::diagnosis::{diagnose, Cluster, Member, Problem};
+pub use self::guard::Guarded;
 use self::inspector::Inspector;
 pub use self::inspector::IPV6_EXTRA;
 use self::local::{ClientWatch, LossWatch};
@@ -50,6 +53,7 @@ use self::peers::Peers;
 use self::reloads::Reloads;
 pub use self::setup::Setup;
 pub use self::summary::{Finding, Kind, Summary};
+use crate::failures::{self, Operation};
 use crate::history::{event, History, Record};
 use crate::ipc::Server;
 use crate::net::{Transport, TransportKind};
@@ -93,8 +97,7 @@ pub struct Health {
     reloads: Reloads,
     inspector: Inspector,
     alarms: Alarms,
-    /// The file that events are appended to.
-    pub history: History,
+    history: History,
     /// Whether the partition is quorate, and since when.
     quorum: Option<(bool, Instant)>,
     /// The end and the length of the last scheduling pause.
@@ -106,8 +109,8 @@ pub struct Health {
     synchronized: bool,
     summary: Summary,
     sent: Option<(Summary, Instant)>,
-    /// The encoded summary that the event loop has yet to pass to the core for multicast.
-    pub outgoing: Option<Vec<u8>>,
+    /// The encoded summary that has yet to be multicast.
+    outgoing: Option<Vec<u8>>,
     problems: Vec<Problem>,
     reviewed: Option<Instant>,
     due: Instant,
@@ -155,17 +158,6 @@ impl Health {
     /// The extra delay for large clusters. It is zero for up to 45 nodes.
     fn slack(&self) -> Duration {
         SOON * (self.setup.layout.nodes.len().pow(2) / PAIRS_PER_SOON).saturating_sub(1) as u32
-    }
-
-    /// Whether [`Health::review`] is due.
-    #[inline]
-    pub fn is_due(&self, now: Instant) -> bool {
-        now >= self.due
-    }
-
-    /// When the event loop must wake up for the next review, if at all.
-    pub fn deadline(&self) -> Option<Instant> {
-        self.urgent.then_some(self.due)
     }
 
     /// Records an observation of the protocol core, and schedules a review.
@@ -289,7 +281,7 @@ impl Health {
 
     /// Called before a client reads the health data. Returns whether the last review is too old, so that the caller
     /// must run one first.
-    pub fn on_query(&mut self, now: Instant) -> bool {
+    fn on_query(&mut self, now: Instant) -> bool {
         let is_stale = self.reviewed.is_none_or(|at| now - at >= SOON);
         if is_stale {
             self.inspector.hurry();
@@ -311,6 +303,7 @@ impl Health {
         let used = node.links().iter().filter_map(|link| Some(((link.node.0, link.number.0), link.address?)));
         let mut findings = self.inspector.compare_with(&self.setup, used.collect());
         self.recognize_outdated(node, now);
+        findings.extend(failure_findings(&findings, now));
         findings.extend(self.own_findings(node, &report, server, now));
         findings.extend(net.map(|net| self.network_findings(node, net, &report, now)).unwrap_or_default());
         findings.extend(self.overload.finding(&findings, now));
@@ -428,18 +421,8 @@ impl Health {
         }
     }
 
-    /// The time of the last review.
-    pub fn reviewed(&self) -> Option<Instant> {
-        self.reviewed
-    }
-
-    /// The problems as of the last review, the worst first.
-    pub fn problems(&self) -> &[Problem] {
-        &self.problems
-    }
-
     /// The record of each node, for `evensong status` and `corosync-cfgtool -R`.
-    pub fn records(&self, now: Instant) -> Vec<(u32, serde_json::Value)> {
+    fn records(&self, now: Instant) -> Vec<(u32, serde_json::Value)> {
         let (layout, Summary { version, reload, .. }) = (&self.setup.layout, &self.summary);
         let daemon = json!({ "implementation": "evensong", "version": version, "reports": true, "reload": reload });
         let own = json!({ "title": layout.title(self.setup.node), "listed": true, "member_since": 0, "daemon": daemon, "links": [] });
@@ -458,6 +441,15 @@ impl Health {
         });
         peers.chain([(self.setup.node, own)]).collect()
     }
+}
+
+/// The daemon's own failing operations, except for those that one of the `known` findings explains.
+fn failure_findings(known: &[Finding], now: Instant) -> Vec<Finding> {
+    let mut listed = failures::listed(now);
+    if known.iter().any(|finding| finding.kind == Kind::StateDir) {
+        listed.retain(|operation, _| !matches!(operation, Operation::State | Operation::History));
+    }
+    listed.into_values().map(|detail| Finding::new(Kind::DaemonError, detail)).collect()
 }
 
 fn config_version(node: &Node, of: u32) -> u64 {

@@ -84,6 +84,8 @@ pub enum Kind {
     /// A member keeps stalling the ring.
     Stalling,
     NoSentinel,
+    /// One of the daemon's own operations fails.
+    DaemonError,
     BlockedGroup,
     ClientBlocked,
     ClientBehind,

@@ -78,8 +78,9 @@ fn files_at(path: &Path) -> Result<Vec<PathBuf>, String> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
-    let entries = std::fs::read_dir(path).map_err(|error| failed(path, &error))?.flatten();
-    let named = entries.filter(|entry| entry.file_name().as_encoded_bytes().starts_with(FILE_PREFIX.as_bytes()));
+    let entries: Vec<_> = std::fs::read_dir(path).and_then(Iterator::collect).map_err(|error| failed(path, &error))?;
+    let named =
+        entries.into_iter().filter(|entry| entry.file_name().as_encoded_bytes().starts_with(FILE_PREFIX.as_bytes()));
     Ok(named.map(|entry| entry.path()).filter(|file| file.is_file()).collect())
 }
 

@@ -11,6 +11,7 @@ use std::sync::mpsc::{channel, sync_channel, Receiver, RecvTimeoutError, SyncSen
 use std::time::Duration;
 
 use super::{event, Record, FILE_MAX, FILE_PREFIX};
+use crate::failures::{self, Operation};
 use crate::log::{self, Subsystem};
 
 /// The capacity of the queue to the writer thread, and of the thread's own buffer while writes fail.
@@ -45,6 +46,7 @@ impl History {
             drop(alive);
         };
         if let Err(error) = std::thread::Builder::new().name("history".to_owned()).spawn(work) {
+            failures::set(Operation::History, &error);
             log::warning!(Subsystem::Main, "Cannot start a thread to write the history: {error}");
         }
         History { node, queue: Some(queue), ended, lost: 0 }
@@ -119,7 +121,12 @@ impl Appender {
 
     /// Writes the pending records, and returns true if that succeeded.
     fn flush(&mut self) -> bool {
-        let (result, path) = (self.write(), self.path.display());
+        let path = self.path.display().to_string();
+        let result = failures::watch(Operation::History, &path, || self.write());
+        match &result {
+            Ok(()) => failures::clear(Operation::History),
+            Err(error) => failures::set(Operation::History, format!("{path}: {error}")),
+        }
         match (&result, self.failing) {
             (Err(error), false) => log::warning!(Subsystem::Main, "Cannot write the history {path}: {error}; retrying"),
             (Ok(()), true) => log::notice!(Subsystem::Main, "The history {path} is being written again"),
@@ -135,7 +142,8 @@ impl Appender {
             while let Some(line) = self.pending.front().filter(|line| size == 0 || size + line.len() as u64 <= FILE_MAX)
             {
                 if let Err(error) = file.write_all(line) {
-                    // Removes the partial line. Otherwise each attempt on a full disk would leave one behind.
+                    // Removes the partial line. Otherwise each attempt on a full disk would leave one behind. If
+                    // that fails too, `open` ends the line, and readers skip it.
                     let _damaged = file.set_len(size);
                     return Err(error);
                 }

@@ -10,16 +10,21 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::time::{Duration, Instant};
 
 use evensong_proto::Status;
-use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
 use super::listener::{Answer, Continuation, Dialect, Gate, Listener, Peer, Progress, Refusal};
-use super::shared::send;
+use super::shared::{is_closed, send};
+use crate::failures::{self, Operation};
+use crate::wakeup::ready;
 
 /// Longest time from connect to a complete handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Most pending connections; one more evicts the oldest.
 const PENDING_MAX: usize = 256;
+/// How long the listeners are not polled after `accept` has failed. The peer stays in the queue, and would otherwise wake
+/// the event loop again at once.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 struct Pending {
@@ -47,6 +52,9 @@ impl Pending {
             match (&peer.stream).take(missing as u64).read_to_end(request) {
                 Ok(1..) => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(Progress::Waiting),
+                Err(error) if !is_closed(&error) => {
+                    return Err(peer.failure(Status::NoResources, format!("cannot read its handshake: {error}")));
+                }
                 _ if request.is_empty() => return Ok(Progress::Ended(None)),
                 _ => return dialect.malformed(peer).map_or(Ok(Progress::Ended(None)), Err),
             }
@@ -72,6 +80,8 @@ pub struct Acceptor {
     /// A reserved descriptor. When the process is out of descriptors, it is closed for a moment, so that a peer can be
     /// accepted and refused.
     spare: Option<File>,
+    /// Until when the listeners are not polled.
+    paused_until: Option<Instant>,
 }
 
 impl Acceptor {
@@ -83,7 +93,7 @@ impl Acceptor {
             epoll.add(&listener.socket, EpollEvent::new(EpollFlags::EPOLLIN, key))?;
         }
         let (next_key, spare) = (listeners.len() as u64, Some(File::open("/dev/null")?));
-        Ok(Acceptor { epoll, listeners, pending: BTreeMap::new(), next_key, spare })
+        Ok(Acceptor { epoll, listeners, pending: BTreeMap::new(), next_key, spare, paused_until: None })
     }
 
     /// Replaces the socket of the first listener, whose file was deleted.
@@ -96,40 +106,54 @@ impl Acceptor {
 
     /// When [`Acceptor::poll`] is due even if the descriptor is not ready.
     pub fn deadline(&self) -> Option<Instant> {
-        self.pending.values().map(Pending::deadline).min()
+        self.pending.values().map(Pending::deadline).chain(self.paused_until).min()
     }
 
-    /// Takes one step of one handshake. Returns `None` if there is nothing to do, if `epoll_wait` fails, or if `accept`
-    /// is interrupted.
+    /// Takes one step of one handshake. Returns `None` if there is nothing to do for now.
     pub fn poll(&mut self, gate: &Gate<'_>, now: Instant) -> Option<Progress> {
+        if self.paused_until.is_some_and(|until| until <= now) {
+            self.paused_until = (!self.watch_listeners(EpollFlags::EPOLLIN)).then(|| now + ACCEPT_PAUSE);
+        }
         if let Some((key, _)) = self.pending.iter().find(|(_, pending)| pending.deadline() <= now) {
             return self.proceed(*key, gate, now);
         }
         let mut events = [EpollEvent::empty()];
-        if self.epoll.wait(&mut events, EpollTimeout::ZERO).ok()? == 0 {
-            return None;
-        }
-        let key = events[0].data();
+        let key = ready(&self.epoll, &mut events).first()?.data();
         if key >= self.listeners.len() as u64 {
             return self.proceed(key, gate, now);
         }
-        let index = key as usize;
-        match self.listeners[index].socket.accept().and_then(|(stream, _)| self.add(index, stream, now)) {
+        let added = match self.listeners[key as usize].socket.accept() {
+            Ok((stream, _)) => self.add(key as usize, stream, now),
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => return None,
+            Err(error) => {
+                let lacks_descriptors = matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE));
+                if !(lacks_descriptors && self.refuse_next(key as usize)) {
+                    self.watch_listeners(EpollFlags::empty());
+                    self.paused_until = Some(now + ACCEPT_PAUSE);
+                }
+                Err(error)
+            }
+        };
+        match added {
             // The first message usually arrives with the connection.
             Ok(key) => self.proceed(key, gate, now),
-            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => None,
             Err(error) => {
-                if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE)) {
-                    self.refuse_next(index);
-                }
-                Some(Progress::Ended(Some(format!("Cannot accept a connection: {error}"))))
+                failures::report(Operation::Accept, error);
+                Some(Progress::Ended(None))
             }
         }
+    }
+
+    /// Sets the events for which the listeners are polled. Returns whether that has succeeded.
+    fn watch_listeners(&self, flags: EpollFlags) -> bool {
+        let watch = |(key, it): (u64, &Listener)| self.epoll.modify(&it.socket, &mut EpollEvent::new(flags, key));
+        failures::check(Operation::Poll, (0..).zip(&self.listeners).try_for_each(watch)).is_some()
     }
 
     fn add(&mut self, listener: usize, stream: UnixStream, now: Instant) -> io::Result<u64> {
         if let Some(oldest) = self.pending.keys().next().filter(|_| self.pending.len() >= PENDING_MAX) {
             self.remove(*oldest);
+            failures::report(Operation::Accept, format!("{PENDING_MAX} others have not finished their handshake"));
         }
         stream.set_nonblocking(true)?;
         let library = self.listeners[listener].dialect.library();
@@ -153,7 +177,7 @@ impl Acceptor {
             }
             Ok(done) => done,
             Err(Refusal { status, text }) => {
-                let _peer_may_be_gone = send(&pending.peer.stream, &dialect.encode_refusal(status));
+                let _peer_sees_the_close = send(&pending.peer.stream, &dialect.encode_refusal(status));
                 Progress::Ended(text)
             }
         };
@@ -164,21 +188,22 @@ impl Acceptor {
     fn remove(&mut self, key: u64) {
         if let Some(pending) = self.pending.remove(&key) {
             // The socket is removed from epoll explicitly. Closing this descriptor would not do that if the handshake
-            // has succeeded, because the client's connection then holds a duplicate of it. The removal cannot fail,
-            // because the descriptor is open and registered.
-            let _registered = self.epoll.delete(&pending.peer.stream);
+            // has succeeded, because the client's connection then holds a duplicate of it.
+            failures::check(Operation::Poll, self.epoll.delete(&pending.peer.stream));
         }
     }
 
-    /// Refuses the next peer, using the spare descriptor. Otherwise the peer would wait forever and keep the listener
-    /// ready.
-    fn refuse_next(&mut self, listener: usize) {
+    /// Refuses the next peer, using the spare descriptor. Returns whether that peer could be accepted.
+    fn refuse_next(&mut self, listener: usize) -> bool {
         self.spare = None;
         let Listener { socket, dialect, .. } = &self.listeners[listener];
-        if let Ok((stream, _)) = socket.accept() {
-            let _peer_may_be_gone = send(&stream, &dialect.encode_refusal(Status::NoResources));
-        }
+        let refuse = |(stream, _): (UnixStream, _)| {
+            let _peer_sees_the_close = send(&stream, &dialect.encode_refusal(Status::NoResources));
+        };
+        let is_refused = socket.accept().map(refuse).is_ok();
+        // If this fails, the next call tries again.
         self.spare = File::open("/dev/null").ok();
+        is_refused
     }
 }
 

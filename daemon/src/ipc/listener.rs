@@ -14,9 +14,11 @@ use std::time::Instant;
 use evensong_core::node::Node;
 use evensong_proto::{Service, Status};
 use nix::sys::socket::UnixCredentials;
+use nix::unistd::geteuid;
 
 use super::connection::Connection;
-use super::{may_connect, Server};
+use super::{may_connect, Limits, Server};
+use crate::failures::{self, Operation};
 
 /// A listening socket and the dialect spoken on it.
 #[derive(Debug)]
@@ -106,6 +108,12 @@ impl Peer {
     pub fn refusal(&self, status: Status, reason: impl Display) -> Refusal {
         Refusal { status, text: Some(format!("Process {} refused: {reason}", self.credentials.pid())) }
     }
+
+    /// The same for an error of the daemon's host, which `evensong status` then shows.
+    pub fn failure(&self, status: Status, reason: impl Display) -> Refusal {
+        failures::record(Operation::Accept, &reason);
+        self.refusal(status, reason)
+    }
 }
 
 /// The result of a handshake step.
@@ -168,12 +176,23 @@ impl Gate<'_> {
 
     /// Checks that the service is available and that the limits allow another connection of `memory` bytes.
     pub fn admit(&self, peer: &Peer, service: Service, memory: u64) -> Result<(), Refusal> {
+        self.admit_beyond(0, peer, service, memory)
+    }
+
+    /// The same for one of evensong's commands. An operator must be able to examine and to stop a daemon that has
+    /// reached a limit, so root and the daemon's own user have a reserve.
+    pub fn admit_command(&self, peer: &Peer, service: Service, memory: u64) -> Result<(), Refusal> {
+        let is_operator = [0, geteuid().as_raw()].contains(&peer.credentials.uid());
+        self.admit_beyond(if is_operator { Limits::RESERVE } else { 0 }, peer, service, memory)
+    }
+
+    fn admit_beyond(&self, reserve: usize, peer: &Peer, service: Service, memory: u64) -> Result<(), Refusal> {
         if !self.node.offers(service) {
             // corosync opens no socket for a service that is not loaded, which its libraries report as
             // `CS_ERR_LIBRARY`.
             return Err(Refusal { status: Status::Library, text: None });
         }
-        let Some(setting) = self.server.exhausted_limit(memory) else { return Ok(()) };
+        let Some(setting) = self.server.exhausted_limit(memory, reserve) else { return Ok(()) };
         Err(peer.refusal(Status::NoResources, format!("the limit evensong.{setting} is reached")))
     }
 }

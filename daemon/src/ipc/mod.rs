@@ -64,6 +64,9 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// The connections by which an operator's commands may exceed the limits. `evensong status` takes up to five.
+    pub const RESERVE: usize = 16;
+
     /// Shared memory of one connection, in bytes.
     pub fn connection_size(&self) -> u64 {
         u64::from(evensong_proto::Welcome::accept(self.ring_buffer_size).size)

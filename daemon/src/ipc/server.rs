@@ -75,12 +75,14 @@ impl Server {
         &self.limits
     }
 
-    /// The setting that forbids another connection of `memory` bytes, if any.
-    pub fn exhausted_limit(&self, memory: u64) -> Option<&'static str> {
-        if self.clients.stats.active >= self.limits.clients_max as u64 {
+    /// The setting that forbids another connection of `memory` bytes, if any. Both limits are raised by a `reserve`
+    /// of such connections.
+    pub fn exhausted_limit(&self, memory: u64, reserve: usize) -> Option<&'static str> {
+        if self.clients.stats.active >= (self.limits.clients_max + reserve) as u64 {
             return Some("ipc_clients_max");
         }
-        (self.clients.memory() + self.pool.used() + memory > self.limits.memory_max).then_some("ipc_memory_max")
+        let memory_max = self.limits.memory_max.saturating_add(memory * reserve as u64);
+        (self.clients.memory() + self.pool.used() + memory > memory_max).then_some("ipc_memory_max")
     }
 
     /// Adds a client.

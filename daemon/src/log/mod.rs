@@ -28,6 +28,7 @@ pub use stderr::{write_stderr, write_stderr_with_timeout};
 use syslog::Syslog;
 use targets::Targets;
 
+use crate::failures::{self, Operation};
 use crate::sys::fatal;
 
 /// Why the logger did not start.
@@ -55,9 +56,9 @@ static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 enum Message {
     Record(Record),
-    /// Reopen the log files. If a channel is given, reply through it whether all are open.
-    Reopen(Option<SyncSender<bool>>),
-    /// Apply the settings in `PendingConfig`.
+    /// Reopen the log files, and reply whether all are open.
+    Reopen(SyncSender<bool>),
+    /// Carry out the requests in `PendingConfig`.
     Configure,
     /// Reply once all earlier records are written.
     Flush(SyncSender<()>),
@@ -72,10 +73,11 @@ struct Queue {
     pending: Arc<Mutex<PendingConfig>>,
 }
 
-/// New settings that the logging thread has not applied yet.
+/// The requests that the logging thread has not carried out yet. A full queue must not lose them.
 #[derive(Default)]
 struct PendingConfig {
     config: Option<LogConfig>,
+    reopens: bool,
     /// Set if the `Configure` message did not fit into the queue. The thread checks this after every message that it
     /// receives.
     is_unsignalled: bool,
@@ -113,8 +115,17 @@ impl Queue {
     /// Passes new settings to the thread. If the current targets block and the queue is full, the settings apply as
     /// soon as the thread receives its next message.
     fn configure(&self, config: LogConfig) {
+        self.request(|pending| pending.config = Some(config));
+    }
+
+    /// Asks the thread to reopen the log files, in the same way.
+    fn reopen(&self) {
+        self.request(|pending| pending.reopens = true);
+    }
+
+    fn request(&self, change: impl FnOnce(&mut PendingConfig)) {
         let mut pending = lock(&self.pending);
-        pending.config = Some(config);
+        change(&mut pending);
         pending.is_unsignalled = self.sender.try_send(Message::Configure).is_err();
     }
 
@@ -200,11 +211,8 @@ fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &Atomi
         match message {
             Message::Record(record) => targets.write(&record),
             Message::Reopen(answer) => {
-                let done = targets.reopen();
-                if let Some(answer) = answer {
-                    // The caller may have timed out.
-                    let _ = answer.send(done);
-                }
+                // The caller may have timed out.
+                let _ = answer.send(targets.reopen());
             }
             Message::Configure => is_due = true,
             Message::Flush(answer) => {
@@ -214,12 +222,17 @@ fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &Atomi
             Message::Stop => return,
         }
         // The lock is released before the settings are applied, because opening a file can block.
-        let config = lock(pending).config.take_if(|_| is_due);
+        let PendingConfig { config, reopens, .. } =
+            if is_due { std::mem::take(&mut *lock(pending)) } else { PendingConfig::default() };
         if let Some(config) = config {
             configure(&mut targets, config);
         }
+        if reopens {
+            targets.reopen();
+        }
         let lost = dropped.swap(0, Ordering::Relaxed);
         if lost > 0 {
+            failures::record(Operation::Log, "the log destinations are too slow");
             let text = format!("{lost} log messages were lost: the log destinations are too slow");
             targets.write(&record(Level::Warning, Subsystem::Main, text, (module_path!(), file!(), line!())));
         }
@@ -288,8 +301,7 @@ pub fn syslog_startup_error(ident: &str, text: &str) {
 /// Asks the logging thread to reopen the log files.
 pub fn reopen() {
     if let Some(queue) = QUEUE.get() {
-        // If the queue is full, the request is dropped; the next log rotation repeats it.
-        let _ = queue.sender.try_send(Message::Reopen(None));
+        queue.reopen();
     }
 }
 
@@ -299,7 +311,7 @@ pub fn reopen_and_wait(timeout: Duration) -> bool {
     let (sender, receiver) = mpsc::sync_channel(1);
     let left = || deadline.saturating_duration_since(Instant::now());
     QUEUE.get().is_some_and(|queue| {
-        queue.put_by(Message::Reopen(Some(sender)), deadline) && receiver.recv_timeout(left()).unwrap_or(false)
+        queue.put_by(Message::Reopen(sender), deadline) && receiver.recv_timeout(left()).unwrap_or(false)
     })
 }
 

@@ -13,6 +13,7 @@ use nix::fcntl::{fcntl, FcntlArg, OFlag};
 use super::format::{Format, Record};
 use super::level::{Level, LogConfig, Subsystem};
 use super::syslog::Syslog;
+use crate::failures::{self, Operation};
 
 /// All targets of a configuration.
 pub struct Targets {
@@ -24,13 +25,17 @@ pub struct Targets {
 
 struct LogFile {
     file: Option<File>,
-    /// Whether a failure has been reported since the last success.
-    failing: bool,
+    /// The latest error, unless a success has followed it.
+    error: Option<String>,
 }
 
 /// Opens a log file without blocking. A FIFO without a reader is opened for reading too and stays non-blocking, so it
 /// buffers what fits and drops the rest.
 fn open(path: &Path) -> io::Result<File> {
+    failures::watch(Operation::Log, path.display(), || open_for_appending(path))
+}
+
+fn open_for_appending(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.append(true).create(true).mode(0o640).custom_flags(libc::O_NONBLOCK);
     match options.open(path) {
@@ -54,13 +59,23 @@ impl Targets {
             if files.contains_key(path) {
                 continue;
             }
-            let file = open(path).map_err(|error| {
+            let file = open(path).inspect_err(|error| {
                 errors.push(format!("cannot write to log file {}: {error}; continuing without it", path.display()));
             });
-            files.insert(path.clone(), LogFile { failing: file.is_err(), file: file.ok() });
+            files
+                .insert(path.clone(), LogFile { error: file.as_ref().err().map(ToString::to_string), file: file.ok() });
         }
-        let format = Format::new(&config);
-        (Targets { config, format, files, syslog: Syslog::default() }, errors)
+        let targets = Targets { format: Format::new(&config), config, files, syslog: Syslog::default() };
+        targets.list_failure();
+        (targets, errors)
+    }
+
+    /// Lists the first file that fails, if any, for `evensong status`.
+    fn list_failure(&self) {
+        match self.files.iter().find_map(|(path, file)| Some((path, file.error.as_ref()?))) {
+            Some((path, error)) => failures::set(Operation::Log, format!("{}: {error}", path.display())),
+            None => failures::clear(Operation::Log),
+        }
     }
 
     /// Switches to `config` if it differs from the current one. Returns an error message for each file that cannot be
@@ -80,10 +95,14 @@ impl Targets {
         let mut all = true;
         for (path, file) in &mut self.files {
             match open(path) {
-                Ok(opened) => *file = LogFile { file: Some(opened), failing: false },
-                Err(_) => all = false,
+                Ok(opened) => *file = LogFile { file: Some(opened), error: None },
+                Err(error) => {
+                    failures::report(Operation::Log, format!("reopening {}: {error}", path.display()));
+                    all = false;
+                }
             }
         }
+        self.list_failure();
         all
     }
 
@@ -92,8 +111,7 @@ impl Targets {
         let target = self.config.target(record.subsystem).clone();
         let wanted = |level: Option<Level>| level.is_some_and(|level| record.level <= level);
         if wanted(target.stderr_level()) {
-            // A failed write to standard error cannot be reported anywhere.
-            let _ = io::stderr().write_all(self.format.for_stderr(record).as_bytes());
+            self.put_into_stderr(record);
         }
         if wanted(target.syslog_level()) {
             self.send_to_syslog(record, target.syslog_facility);
@@ -105,21 +123,29 @@ impl Targets {
         }
     }
 
+    fn put_into_stderr(&self, record: &Record) {
+        let write = || io::stderr().write_all(self.format.for_stderr(record).as_bytes());
+        match failures::watch(Operation::Log, "standard error", write) {
+            // The program that has started the daemon may have exited since, and nobody misses its share of the log.
+            Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                failures::record(Operation::Log, format!("standard error: {error}"));
+            }
+            _ => {}
+        }
+    }
+
     /// Writes a record to a file. Returns an error message for the first of a series of failed writes.
     fn put_into_file(&mut self, path: &Path, record: &Record) -> Option<String> {
         let line = self.format.for_file(record);
         let file = self.files.get_mut(path)?;
-        match file.file.as_mut()?.write_all(line.as_bytes()) {
-            Ok(()) => {
-                file.failing = false;
-                None
-            }
-            Err(error) => {
-                let first = !std::mem::replace(&mut file.failing, true);
-                first
-                    .then(|| format!("writing to log file {} failed: {error}; messages are being lost", path.display()))
-            }
+        let open = file.file.as_mut()?;
+        let written = failures::watch(Operation::Log, path.display(), || open.write_all(line.as_bytes()));
+        let before = std::mem::replace(&mut file.error, written.as_ref().err().map(ToString::to_string));
+        if before != file.error {
+            self.list_failure();
         }
+        let error = written.err().filter(|_| before.is_none())?;
+        Some(format!("writing to log file {} failed: {error}; messages are being lost", path.display()))
     }
 
     /// Reports a failing log file to standard error and syslog, if the general settings enable them. The report takes
@@ -127,7 +153,7 @@ impl Targets {
     fn report_file_error(&mut self, text: String, because: &Record) {
         let record = Record { level: Level::Error, subsystem: Subsystem::Main, text, ..because.clone() };
         if self.config.general.to_stderr {
-            let _ = io::stderr().write_all(self.format.for_stderr(&record).as_bytes());
+            self.put_into_stderr(&record);
         }
         if self.config.general.to_syslog {
             self.send_to_syslog(&record, self.config.general.syslog_facility);
@@ -138,6 +164,7 @@ impl Targets {
     fn send_to_syslog(&mut self, record: &Record, facility: u8) {
         let line = self.format.for_syslog(record, facility);
         self.syslog.send(&line, |lost| {
+            failures::record(Operation::Log, "syslog is too slow");
             let text = format!("{lost} messages were dropped: syslog is too slow");
             let record = Record { level: Level::Warning, subsystem: Subsystem::Main, text, ..record.clone() };
             self.format.for_syslog(&record, facility)

@@ -70,7 +70,7 @@ fn rotation_reopens_the_file() {
     put(&logger, Level::Info, "before");
     assert!(logger.queue.flush(Duration::from_secs(5)));
     std::fs::rename(&path, dir.path().join("log.1")).expect("renames");
-    assert!(logger.queue.put_by(Message::Reopen(None), Instant::now() + Duration::from_secs(5)));
+    logger.queue.reopen();
     put(&logger, Level::Info, "after");
     drop(logger);
     assert!(std::fs::read_to_string(&path).expect("new file").contains("after"));

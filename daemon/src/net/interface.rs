@@ -14,9 +14,10 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
-use nix::sys::eventfd::{EfdFlags, EventFd};
 
+use crate::failures::{self, Operation};
 use crate::sys::netlink::{self, Address, LinkState, Subscription, Update};
+use crate::wakeup::Wakeup;
 
 /// The maximum number of notifications read in one loop iteration.
 const READS_MAX: usize = 256;
@@ -78,14 +79,14 @@ pub struct Interfaces {
     epoll: Epoll,
     requests: Sender<()>,
     listings: Receiver<Listing>,
-    wakeup: Arc<EventFd>,
+    wakeup: Arc<Wakeup>,
 }
 
 impl Interfaces {
     /// Lists the interfaces once, which may block; a transport does so before it has peers.
     pub fn new() -> io::Result<Interfaces> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
-        let wakeup = Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?);
+        let wakeup = Arc::new(Wakeup::new()?);
         epoll.add(&*wakeup, EpollEvent::new(EpollFlags::EPOLLIN, 0))?;
         let ((requests, requested), (results, listings)) = (channel(), channel());
         let notify = Arc::clone(&wakeup);
@@ -112,8 +113,7 @@ impl Interfaces {
     /// an address that was looked up has changed or was announced again, or if the state or MTU of its interface has
     /// changed. Also returns true when a listing arrives after the initial one had failed.
     pub fn update(&mut self) -> bool {
-        // Fails with EAGAIN unless the thread has finished a listing.
-        let _count = self.wakeup.read();
+        self.wakeup.reset();
         let mut changed = false;
         if let Ok((table, subscription)) = self.listings.try_recv() {
             changed = self.table.as_ref().map_or(true, |old| self.watched_in(old) != self.watched_in(&table));
@@ -140,6 +140,7 @@ impl Interfaces {
         let Some(subscription) = &mut self.subscription else { return updates };
         match (0..READS_MAX).try_for_each(|_| subscription.read(&mut updates)) {
             Ok(()) | Err(Errno::EAGAIN) => {}
+            // Whatever the error is, notifications may be lost, and a new listing makes up for them.
             Err(_) => self.follow(None),
         }
         updates
@@ -163,13 +164,13 @@ impl AsFd for Interfaces {
 }
 
 /// The thread. It ends when its [`Interfaces`] is dropped.
-fn list_on_request(requests: &Receiver<()>, results: &Sender<Listing>, wakeup: &EventFd) {
+fn list_on_request(requests: &Receiver<()>, results: &Sender<Listing>, wakeup: &Wakeup) {
     while requests.recv().is_ok() {
         let listing = loop {
-            match Table::load() {
-                Ok(listing) => break listing,
-                Err(_) if requests.recv_timeout(RETRY) == Err(RecvTimeoutError::Disconnected) => return,
-                Err(_) => {}
+            match failures::check(Operation::Interfaces, Table::load()) {
+                Some(listing) => break listing,
+                None if requests.recv_timeout(RETRY) == Err(RecvTimeoutError::Disconnected) => return,
+                None => {}
             }
         };
         if listing.1.is_none() {
@@ -177,9 +178,10 @@ fn list_on_request(requests: &Receiver<()>, results: &Sender<Listing>, wakeup: &
             // interval.
             std::thread::sleep(RETRY);
         }
-        if results.send(listing).is_err() || wakeup.arm().is_err() {
+        if results.send(listing).is_err() {
             return;
         }
+        wakeup.signal();
     }
 }
 

@@ -7,7 +7,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::mpsc::{channel, Receiver, Sender};
 use std::sync::Arc;
 
-use nix::sys::eventfd::{EfdFlags, EventFd};
+use crate::wakeup::Wakeup;
 
 /// A name, and its addresses or the resolver's error.
 pub type Answer = (String, Result<Vec<IpAddr>, String>);
@@ -17,7 +17,7 @@ pub type Answer = (String, Result<Vec<IpAddr>, String>);
 pub struct Names {
     ask: Sender<String>,
     answers: Receiver<Answer>,
-    wakeup_fd: Arc<EventFd>,
+    wakeup_fd: Arc<Wakeup>,
     /// The number of lookups in progress.
     in_progress: usize,
     /// Names that wait until those lookups have finished.
@@ -29,7 +29,7 @@ impl Names {
     pub fn new() -> io::Result<Names> {
         let (ask, asked) = channel::<String>();
         let (answer, answers) = channel();
-        let wakeup_fd = Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?);
+        let wakeup_fd = Arc::new(Wakeup::new()?);
         let notify = Arc::clone(&wakeup_fd);
         std::thread::Builder::new().name("names".to_owned()).spawn(move || {
             while let Ok(name) = asked.recv() {
@@ -37,8 +37,7 @@ impl Names {
                 if answer.send((name, found)).is_err() {
                     return;
                 }
-                // Fails only if the eventfd's counter is full.
-                let _signalled = notify.arm();
+                notify.signal();
             }
         })?;
         Ok(Names { ask, answers, wakeup_fd, in_progress: 0, queued: BTreeSet::new() })
@@ -59,8 +58,7 @@ impl Names {
 
     /// Takes the results of the finished lookups.
     pub fn take(&mut self) -> BTreeMap<String, Result<Vec<IpAddr>, String>> {
-        // Resets the eventfd. The read fails with EAGAIN if it was not signalled.
-        let _count = self.wakeup_fd.read();
+        self.wakeup_fd.reset();
         let answers: Vec<Answer> = self.answers.try_iter().collect();
         self.in_progress = self.in_progress.saturating_sub(answers.len());
         self.start_queued();

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+use crate::failures::{self, Operation};
 use crate::sys::socket::option;
 
 /// The destination port of the lookup. Any port will do, because nothing is sent.
@@ -17,7 +18,12 @@ pub fn path_mtu_to(address: IpAddr) -> Option<u32> {
 pub fn route_mtu(from: SocketAddr, to: SocketAddr) -> Option<u32> {
     let (level, name) =
         if to.is_ipv4() { (libc::IPPROTO_IP, libc::IP_MTU) } else { (libc::IPPROTO_IPV6, libc::IPV6_MTU) };
-    let socket = UdpSocket::bind(from).ok()?;
-    socket.connect(to).ok()?;
-    option(&socket, level, name).ok()?.try_into().ok()
+    let ask = |socket: UdpSocket| socket.connect(to).and_then(|()| Ok(option(&socket, level, name)?));
+    let mtu = UdpSocket::bind(from).and_then(ask).inspect_err(|error| {
+        // Any other error means that the address or the route is missing, which the link's state shows.
+        if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM | libc::ENOBUFS)) {
+            failures::report(Operation::Interfaces, error);
+        }
+    });
+    mtu.ok()?.try_into().ok()
 }

@@ -19,6 +19,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use super::buffers::Buffers;
 use super::stats::Stats;
 use super::transport::SocketBuffers;
+use crate::failures::{self, Operation};
 use crate::sys::socket::set_option;
 
 /// The socket buffer size that corosync requests: space for 16 of its largest packets.
@@ -155,6 +156,7 @@ impl Port {
             Err(error) => {
                 if error.kind() != io::ErrorKind::WouldBlock {
                     stats.read_errors += 1;
+                    failures::report(Operation::Receive, error);
                 }
                 return false;
             }
@@ -177,7 +179,7 @@ impl Port {
         let (mut batch, mut metas) = (buffers.batch(), [RecvMeta::default(); BATCH_SIZE]);
         let count = match self.state.recv(UdpSockRef::from(&self.socket), &mut batch, &mut metas) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
-            result => result?,
+            result => result.inspect_err(|error| failures::report(Operation::Receive, error))?,
         };
         metas[..count].iter().zip(&batch).for_each(|(meta, buffer)| each(meta.addr, &buffer[..meta.len], meta.stride));
         Ok(count == BATCH_SIZE)
@@ -200,6 +202,10 @@ impl Port {
                 }
                 Err(Errno::EINTR) => 0,
                 Err(errno) => {
+                    // The other errors concern one destination, and become symptoms of its link.
+                    if matches!(errno, Errno::ENOBUFS | Errno::ENOMEM) {
+                        failures::report(Operation::Send, errno);
+                    }
                     stats.lost(errno, segments.frames);
                     segments.frames
                 }

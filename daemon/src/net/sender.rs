@@ -5,10 +5,12 @@ use std::os::fd::{AsFd, BorrowedFd};
 
 use evensong_core::run::Run;
 use nix::errno::Errno;
+use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 
 use super::outbox::count;
 use super::port::{Destination, Port};
 use super::stats::Stats;
+use crate::failures::{self, Operation};
 
 /// The maximum number of bytes in the queue. Frames that do not fit are dropped.
 const WAITING_MAX: usize = 4 << 20;
@@ -21,12 +23,14 @@ pub struct Sender {
     /// Each entry keeps the value that `batching` had when it was queued.
     waiting: VecDeque<(Destination, Vec<Run>, bool)>,
     bytes: usize,
+    /// Whether the socket is in the epoll set that reports free space.
+    is_watched: bool,
 }
 
 impl Sender {
     /// Wraps a socket, with an empty queue.
     pub fn new(port: Port) -> Sender {
-        Sender { port, batching: true, waiting: VecDeque::new(), bytes: 0 }
+        Sender { port, batching: true, waiting: VecDeque::new(), bytes: 0, is_watched: false }
     }
 
     /// See [`Port::retry_offload`].
@@ -72,8 +76,25 @@ impl Sender {
         }
     }
 
+    /// Has `epoll` report free space under `key` if frames are queued. Call it after every send, because it can fail.
+    #[inline]
+    pub fn await_space(&mut self, epoll: &Epoll, key: u64) {
+        if self.has_queued() && !self.is_watched {
+            let added = epoll.add(&*self, EpollEvent::new(EpollFlags::EPOLLOUT, key));
+            self.is_watched = failures::check(Operation::Poll, added).is_some();
+        }
+    }
+
+    /// Uses the space that `epoll` has reported, and leaves that set once the queue is empty.
+    pub fn resume(&mut self, epoll: &Epoll, stats: &mut Stats) {
+        self.send_queued(stats);
+        if !self.has_queued() && self.is_watched {
+            self.is_watched = failures::check(Operation::Poll, epoll.delete(&*self)).is_none();
+        }
+    }
+
     /// Sends queued frames until the send buffer is full.
-    pub fn send_queued(&mut self, stats: &mut Stats) {
+    fn send_queued(&mut self, stats: &mut Stats) {
         while let Some((to, runs, batching)) = self.waiting.front_mut() {
             let bytes = |runs: &[Run]| runs.iter().map(|run| run.bytes().len()).sum::<usize>();
             let list: Vec<&Run> = runs.iter().collect();

@@ -23,6 +23,7 @@ use evensong_proto::ids::NodeId;
 use nix::sys::statfs::{statfs, TMPFS_MAGIC};
 use serde::{Deserialize, Serialize};
 
+use crate::failures::{self, Operation};
 use crate::log::{self, Subsystem};
 use crate::sys::clock::time_since_boot;
 
@@ -126,6 +127,11 @@ impl PromiseRecord {
         self.size = self.size.max(bytes.len());
         bytes.resize(self.size, b' ');
         let result = self.replace(&bytes);
+        match &result {
+            Ok(()) if self.has_failed => failures::clear(Operation::Promises),
+            Ok(()) => {}
+            Err(error) => failures::set(Operation::Promises, format!("{}: {error}", self.path.display())),
+        }
         if let (false, Err(error)) = (std::mem::replace(&mut self.has_failed, result.is_err()), result) {
             let (path, consequence) = (self.path.display(), "after a restart, quorum may wait for absent nodes");
             log::warning!(Subsystem::Totem, "Cannot write {path}: {error}; {consequence}");

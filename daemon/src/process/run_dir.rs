@@ -17,6 +17,7 @@ use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 
 use super::instance::Instance;
 use crate::error::Error;
+use crate::log::{self, Subsystem};
 
 /// The delay before deleted files are restored. `rm -r` would fail if they came back before it removes the directory.
 const SETTLING: Duration = Duration::from_millis(500);
@@ -27,16 +28,15 @@ pub struct RunDir {
     path: PathBuf,
     socket_mode: u32,
     instance: Mutex<Instance>,
-    /// Reports deletions in the directory. This is `None` if no inotify instance could be created, for example because
-    /// the user's instances are used up.
-    watch: Option<Inotify>,
+    /// Reports deletions in the directory. Its creation fails if the user's inotify instances are used up.
+    watch: nix::Result<Inotify>,
 }
 
 impl RunDir {
     /// Creates the directory if necessary, and claims it.
     pub fn claim(path: PathBuf, socket_mode: u32) -> Result<RunDir, Error> {
         let instance = Mutex::new(claim_with_pid(&path)?);
-        let watch = Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK).ok();
+        let watch = Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK);
         Ok(RunDir { path, socket_mode, instance, watch })
     }
 
@@ -65,26 +65,34 @@ impl RunDir {
 
     fn start_watching(&self) {
         let changes = AddWatchFlags::IN_DELETE | AddWatchFlags::IN_MOVED_FROM | AddWatchFlags::IN_MOVE_SELF;
-        // A failure is ignored, because the daemon works without the watch.
-        let _watched = self.watch.as_ref().map(|watch| watch.add_watch(&self.path, changes));
+        if let Err(error) = self.watch.as_ref().map_err(|error| *error).and_then(|it| it.add_watch(&self.path, changes))
+        {
+            let path = self.path.display();
+            log::warning!(
+                Subsystem::Main,
+                "Cannot watch {path}: {error}; its files are not restored if they are deleted"
+            );
+        }
     }
 
     /// A descriptor that becomes readable when [`RunDir::restore`] may be needed.
     pub fn changes(&self) -> Option<BorrowedFd<'_>> {
-        self.watch.as_ref().map(AsFd::as_fd)
+        self.watch.as_ref().ok().map(AsFd::as_fd)
     }
 
-    /// Recreates the directory, pid file and socket where missing, and returns the socket if it is new. This blocks.
-    pub fn restore(&self) -> io::Result<Option<UnixListener>> {
+    /// Recreates the directory, pid file and socket where missing, and returns the socket if it is new. With
+    /// `renews_socket`, an existing socket is replaced too. This blocks.
+    pub fn restore(&self, renews_socket: bool) -> io::Result<Option<UnixListener>> {
         std::thread::sleep(SETTLING);
-        while self.watch.as_ref().is_some_and(|watch| watch.read_events().is_ok()) {}
+        // Events that an error leaves unread only cause another call.
+        while self.watch.as_ref().is_ok_and(|watch| watch.read_events().is_ok()) {}
         // If the parent directory is gone too, nothing is restored: it belonged to a sandbox or a test that is over.
         self.path.parent().map_or(Ok(()), |parent| parent.metadata().map(drop))?;
         let mut instance = self.instance.lock().unwrap_or_else(PoisonError::into_inner);
         if !instance.is_in_place() {
             *instance = claim_with_pid(&self.path).map_err(io::Error::other)?;
         }
-        self.socket_path().symlink_metadata().is_err().then(|| self.listen()).transpose()
+        (renews_socket || self.socket_path().symlink_metadata().is_err()).then(|| self.listen()).transpose()
     }
 }
 

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use evensong_core::ring::number;
 use evensong_proto::ids::NodeId;
 
+use crate::failures::{self, Operation};
 use crate::log::{self, Subsystem};
 
 /// Where corosync and evensong 0.1.0 keep the expected votes.
@@ -91,8 +92,10 @@ impl State {
     }
 
     fn store(&self, path: &Path, number: &[u8], consequence: &str) -> bool {
-        let written = self.write(path, number);
+        let written = failures::watch(Operation::State, self.dir.display(), || self.write(path, number));
+        failures::clear(Operation::State);
         if let Err(error) = &written {
+            failures::set(Operation::State, format!("{}: {error}", path.display()));
             log::error!(Subsystem::Totem, "Cannot write {}: {error}; {consequence}", path.display());
         }
         written.is_ok()

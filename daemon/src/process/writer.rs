@@ -13,6 +13,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::State;
+use crate::failures::{self, Operation};
 use crate::log::{self, Subsystem};
 
 /// How long frames wait for the disk: less than the default token timeout.
@@ -115,6 +116,7 @@ impl Writer {
         match std::thread::Builder::new().name("state".to_owned()).spawn(move || shared.work(&state)) {
             Ok(_thread) => self.runs = true,
             Err(error) => {
+                failures::set(Operation::State, &error);
                 let dir = self.state.dir().display();
                 log::error!(
                     Subsystem::Totem,

@@ -6,7 +6,7 @@ use std::time::Instant;
 use evensong_core::input::MapEdit;
 use evensong_proto::Value;
 
-use crate::health::Health;
+use crate::health::Guarded;
 
 /// The prefix of the diagnosed problems, which are numbered with the most severe first.
 pub const PROBLEMS: &str = "stats.health.problems.";
@@ -28,13 +28,13 @@ impl HealthKeys {
     }
 
     /// Edits that make the map show the last diagnosis run; none if the map shows that run already.
-    pub fn refresh(&mut self, health: &Health, now: Instant) -> Vec<MapEdit> {
+    pub fn refresh(&mut self, health: &mut Guarded, now: Instant) -> Vec<MapEdit> {
         if std::mem::replace(&mut self.review, health.reviewed()) == health.reviewed() {
             return Vec::new();
         }
+        let nodes = health.records(now).into_iter().map(|(node, record)| (format!("{NODES}{node}"), record));
         let problems = health.problems().iter().enumerate();
         let problems = problems.map(|(at, problem)| (format!("{PROBLEMS}{at:02}"), serde_json::json!(problem)));
-        let nodes = health.records(now).into_iter().map(|(node, record)| (format!("{NODES}{node}"), record));
         let (mut gone, mut edits) = (std::mem::take(&mut self.keys), Vec::new());
         for (key, json) in problems.chain(nodes) {
             gone.remove(&key);

@@ -18,7 +18,8 @@ const CORE: &[&str] = &[
 ];
 const DAEMON: &[&str] = &[
     "sys version",
-    "log",
+    "log+failures",
+    "wakeup",
     "net ipc",
     "config",
     "error",

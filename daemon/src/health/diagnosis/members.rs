@@ -142,6 +142,10 @@ fn describe(
             format!("The sentinel is not running on {names}: a crash there is noticed only after the failure timeout"),
             "The log there says why. Restart that daemon to replace it",
         ),
+        Kind::DaemonError => (
+            format!("The daemon on {names} {detail}"),
+            "Check the memory, descriptors and disks of that host, and the daemon's log",
+        ),
         Kind::Retransmits => (
             format!("{} {figure} % of the data frames again: the network is dropping packets", layout.subject(nodes, "must request", "must request")),
             "Check for a congested switch port, an MTU mismatch or a faulty cable, also at the senders: ip -s link",

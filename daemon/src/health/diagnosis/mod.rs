@@ -98,6 +98,11 @@ impl Problem {
         }
     }
 
+    /// Escapes the control characters, since the texts quote what other nodes have sent.
+    fn printable(self) -> Problem {
+        Problem { what: printable(&self.what), advice: printable(&self.advice), ..self }
+    }
+
     /// A problem from a fault that the core has diagnosed and described.
     pub fn of_core(kind: Kind, diagnosis: Diagnosis, is_critical: bool) -> Problem {
         let nodes: Vec<u32> = diagnosis.fault.nodes().iter().map(|node| node.0).collect();
@@ -159,11 +164,22 @@ pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
     let is_explained = problems.iter().any(|problem| problem.link.is_some() || problem.kind == Kind::Delivery);
     problems.extend(members::problems(cluster).into_iter().filter(|it| it.kind != Kind::Retransmits || !is_explained));
     problems.sort_by_key(|problem| problem.severity);
-    problems.truncate(PROBLEMS_MAX);
-    for Problem { what, advice, .. } in &mut problems {
-        (*what, *advice) = (printable(&what), printable(&advice));
-    }
-    problems
+    problems.into_iter().take(PROBLEMS_MAX).map(Problem::printable).collect()
+}
+
+/// The problems that one node's summary shows about that node alone.
+pub fn own_problems(layout: &Layout, node: u32, summary: &Summary) -> Vec<Problem> {
+    let members = vec![Member { node, summary: Some(summary), ..Member::default() }];
+    let cluster = Cluster {
+        layout,
+        ring: summary.ring,
+        members,
+        votes: None,
+        withheld: None,
+        has_device: false,
+        observed: Vec::new(),
+    };
+    members::problems(&cluster).into_iter().map(Problem::printable).collect()
 }
 
 fn quorum(cluster: &Cluster<'_>) -> Option<Problem> {

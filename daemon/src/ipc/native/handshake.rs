@@ -13,6 +13,7 @@ use nix::sys::socket::{sendmsg, ControlMessage, MsgFlags, UnixAddr};
 use super::connection::NativeConnection;
 use super::notifier::Notifier;
 use crate::ipc::listener::{Answer, Dialect, Gate, Listener, Peer, Progress, Refusal};
+use crate::ipc::shared::is_closed;
 
 /// Creates the listener for native clients from a socket that is bound to `path`.
 pub fn listener(socket: UnixListener, path: PathBuf) -> Listener {
@@ -44,13 +45,15 @@ impl Dialect for Native {
         let service = Service::from_number(service).ok_or_else(unknown)?;
         let accept = if flags & Hello::SMALL_BUFFERS != 0 { Welcome::accept_small } else { Welcome::accept };
         let layout = accept(gate.server.limits().ring_buffer_size).for_service(service);
-        gate.admit(peer, service, layout.size.into())?;
+        let admit = if flags & Hello::COMMAND != 0 { Gate::admit_command } else { Gate::admit };
+        admit(gate, peer, service, layout.size.into())?;
         let connection = welcome(&peer.stream, layout, service, flags).map_err(|error| {
             let status = match error.raw_os_error() {
                 Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM | libc::EFBIG) => Status::NoResources,
                 _ => Status::Library,
             };
-            peer.refusal(status, format!("cannot set up shared memory: {error}"))
+            let refuse = if is_closed(&error) { Peer::refusal } else { Peer::failure };
+            refuse(peer, status, format!("cannot set up shared memory: {error}"))
         })?;
         Ok(peer.accept(connection, service, Some(pid)))
     }

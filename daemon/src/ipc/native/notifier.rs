@@ -8,6 +8,7 @@ use evensong_shm::{signal, Control};
 use nix::errno::Errno;
 use nix::sys::socket::{recv, MsgFlags};
 
+use crate::failures::{self, Operation};
 use crate::ipc::connection::Liveness;
 use crate::ipc::shared::{is_closed, send};
 
@@ -40,8 +41,9 @@ impl Notifier {
         match recv(self.socket.as_raw_fd(), &mut bytes, MsgFlags::MSG_DONTWAIT) {
             // With the byte `R`, a library up to 0.4.0 asks for its descriptor to be made readable again.
             Ok(count) if bytes[..count].contains(&b'R') => self.send_byte(control),
-            Ok(1..) | Err(Errno::EAGAIN | Errno::EINTR | Errno::ENOMEM | Errno::ENOBUFS) => {}
-            Ok(0) | Err(_) => return Liveness::HungUp,
+            Ok(1..) | Err(Errno::EAGAIN | Errno::EINTR) => {}
+            Ok(0) | Err(Errno::ECONNRESET | Errno::ENOTCONN) => return Liveness::HungUp,
+            Err(error) => failures::report(Operation::Poll, error),
         }
         Liveness::Open
     }

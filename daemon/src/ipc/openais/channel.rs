@@ -10,6 +10,7 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 
 use super::codec::{Headers, Malformed};
 use super::outbox::Outbox;
+use crate::failures::{self, Operation};
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::{is_closed, send, INPUT};
 use crate::sys::socket::peer_has_read_all;
@@ -160,7 +161,9 @@ impl Channel {
         let awaits_space = more || !self.outbox.is_empty() || self.withheld.is_some();
         if std::mem::replace(&mut self.awaits_space, awaits_space) != awaits_space {
             let flags = if awaits_space { INPUT | EpollFlags::EPOLLOUT } else { INPUT };
-            if epoll.modify(&self.stream, &mut EpollEvent::new(flags, self.key)).is_err() {
+            if failures::check(Operation::Poll, epoll.modify(&self.stream, &mut EpollEvent::new(flags, self.key)))
+                .is_none()
+            {
                 self.hang_up();
             }
         }

@@ -21,7 +21,9 @@ use super::codec::{Headers, Malformed};
 use super::connection::Pair;
 use super::session::Session;
 use super::shm::{accept_files, accept_segment, Registry};
+use crate::failures::{self, Operation};
 use crate::ipc::listener::{Answer, Continuation, Dialect, Gate, Peer, Progress, Refusal};
+use crate::ipc::shared::is_closed;
 use crate::ipc::shared::send;
 
 /// A first socket that waits for its second.
@@ -121,7 +123,7 @@ impl Dialect for Openais {
             return accept_files(peer, gate, &self.registry, Files::decode(request).map_err(malformed)?);
         };
         let capacity = gate.server.limits().ring_buffer_size;
-        let failed = |error: io::Error| refusal(peer, Status::NoResources, error);
+        let failed = |error: io::Error| failure(peer, &error);
         let stream = peer.stream.try_clone().map_err(failed)?;
         match setup::decode(request).map_err(malformed)? {
             Setup::Segment { service, keys } => accept_segment(peer, gate, &self.registry, service, keys),
@@ -154,6 +156,14 @@ impl Dialect for Openais {
 pub fn supported_service(peer: &Peer, headers: Headers, id: u32) -> Result<Service, Refusal> {
     let reason = || format!("service {id} is not supported, only evs and cpg are; link the client dynamically");
     setup::service(headers, id).ok_or_else(|| refusal(peer, Status::NotSupported, reason()))
+}
+
+/// The refusal after a failed system call.
+pub fn failure(peer: &Peer, error: &io::Error) -> Refusal {
+    if !is_closed(error) {
+        failures::record(Operation::Accept, error);
+    }
+    refusal(peer, Status::NoResources, error)
 }
 
 pub fn refusal(peer: &Peer, status: Status, reason: impl Display) -> Refusal {

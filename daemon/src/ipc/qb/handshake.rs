@@ -29,7 +29,8 @@ impl Dialect for Qb {
         gate.admit(peer, self.0, QbConnection::memory())?;
         accept(peer, self.0, buffer).map_err(|error| {
             let kib = QbConnection::memory() / 1024;
-            peer.refusal(Status::NoResources, format!("cannot set up {kib} KiB of shared memory in /dev/shm: {error}"))
+            let refuse = if is_closed(&error) { Peer::refusal } else { Peer::failure };
+            refuse(peer, Status::NoResources, format!("cannot set up {kib} KiB of shared memory in /dev/shm: {error}"))
         })
     }
 

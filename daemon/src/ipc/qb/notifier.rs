@@ -68,7 +68,7 @@ impl Notifier {
         let count = recv(self.socket.stream.as_raw_fd(), &mut [0; 2048], MsgFlags::MSG_DONTWAIT).unwrap_or(0);
         let floods = self.detector.as_mut().is_some_and(|detector| detector.floods(count));
         // If the timer cannot be started, every request wakes the daemon, as it does without a flood.
-        self.due = (floods && self.socket.start_timer(INTERVAL).is_ok()).then(|| Instant::now() + INTERVAL);
+        self.due = (floods && self.socket.start_timer(INTERVAL)).then(|| Instant::now() + INTERVAL);
         self.socket.watch(EpollFlags::EPOLLIN, self.due.is_none());
     }
 }

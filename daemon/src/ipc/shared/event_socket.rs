@@ -11,6 +11,7 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
 use super::{is_closed, send, INPUT};
+use crate::failures::{self, Operation};
 
 /// The maximum number of bytes per `send`. The kernel reports progress only when a whole `send` has been read, so this
 /// limit lets the daemon learn of free space before the client has emptied the event ring buffer.
@@ -24,7 +25,7 @@ pub struct EventSocket {
     interest: EpollFlags,
     /// The number of events whose byte the socket has not accepted yet.
     owed: usize,
-    /// Whether the last send has failed although the socket was not full, so that no `EPOLLOUT` may follow.
+    /// Whether the timer or the last send has failed although the socket was not full, so that no event may follow.
     has_failed: bool,
     /// Whether the next progress of the reader must be reported.
     wants_space: bool,
@@ -86,13 +87,23 @@ impl EventSocket {
     pub fn watch(&mut self, flag: EpollFlags, on: bool) {
         if self.interest.contains(flag) != on {
             self.interest.toggle(flag);
-            // Cannot fail: the socket is open and registered.
-            let _registered = self.epoll.modify(&self.stream, &mut EpollEvent::new(self.interest, Self::SOCKET));
+            let changed = self.epoll.modify(&self.stream, &mut EpollEvent::new(self.interest, Self::SOCKET));
+            if failures::check(Operation::Poll, changed).is_none() {
+                // The client would wait for its events forever, so it gets an error instead.
+                let _peer_may_be_gone = self.stream.shutdown(std::net::Shutdown::Both);
+            }
         }
     }
 
-    /// Makes the epoll set ready after `delay`.
-    pub fn start_timer(&mut self, delay: Duration) -> nix::Result<()> {
+    /// Makes the epoll set ready after `delay`, and returns true. If that fails, the server's own timer for failed
+    /// wake-ups takes over.
+    pub fn start_timer(&mut self, delay: Duration) -> bool {
+        let is_started = failures::check(Operation::Notify, self.set_timer(delay)).is_some();
+        self.has_failed |= !is_started;
+        is_started
+    }
+
+    fn set_timer(&mut self, delay: Duration) -> nix::Result<()> {
         let timer = match &mut self.timer {
             Some(timer) => timer,
             none => {

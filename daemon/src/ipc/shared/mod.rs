@@ -12,14 +12,16 @@ use std::os::fd::AsRawFd;
 use evensong_shm::Body;
 pub use event_socket::EventSocket;
 pub use file::ClientFile;
-use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags, EpollTimeout};
+use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 use nix::sys::socket::{self, MsgFlags};
 pub use semaphore::Semaphore;
 pub use zero_copy::ZeroCopyBuffers;
 
 use super::connection::Buffer;
 use super::fault::Fault;
+use crate::failures::{self, Operation};
 use crate::sys::mapping::Mapping;
+use crate::wakeup::ready;
 
 /// Edge-triggered, so that a blocked request does not keep the descriptor ready.
 pub const INPUT: EpollFlags = EpollFlags::EPOLLIN.union(EpollFlags::EPOLLRDHUP).union(EpollFlags::EPOLLET);
@@ -28,14 +30,18 @@ pub const HANG_UP: EpollFlags = EpollFlags::EPOLLRDHUP.union(EpollFlags::EPOLLHU
 /// The events of a connection's own epoll set, which has at most three members.
 pub fn ready_events(epoll: &Epoll) -> impl Iterator<Item = EpollEvent> + use<> {
     let mut events = [EpollEvent::empty(); 3];
-    // An interrupted wait loses nothing, because the descriptor stays ready.
-    let count = epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
+    let count = ready(epoll, &mut events).len();
     events.into_iter().take(count)
 }
 
-/// Writes without blocking and without `SIGPIPE`.
+/// Writes without blocking and without `SIGPIPE`. An error that is not the client's doing is reported.
 pub fn send(socket: &impl AsRawFd, bytes: &[u8]) -> io::Result<usize> {
-    Ok(socket::send(socket.as_raw_fd(), bytes, MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT)?)
+    let sent = socket::send(socket.as_raw_fd(), bytes, MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT);
+    sent.map_err(io::Error::from).inspect_err(|error| {
+        if !is_closed(error) && error.kind() != io::ErrorKind::WouldBlock {
+            failures::report(Operation::Notify, error);
+        }
+    })
 }
 
 /// Whether [`send`] has failed because the connection has ended. Any other error may pass.

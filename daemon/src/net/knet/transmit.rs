@@ -12,7 +12,7 @@ use evensong_core::run::Run;
 use evensong_core::stats::knet::HandleCounters;
 use evensong_proto::ids::LinkId;
 use nix::errno::Errno;
-use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
+use nix::sys::epoll::{Epoll, EpollCreateFlags};
 
 use super::burst::{Burst, Sealed};
 use super::crypto::{EnvelopeKey, GcmKey};
@@ -124,12 +124,8 @@ impl Transmitter {
 
     /// Sends datagrams that waited for space in a socket buffer.
     pub fn resume(&mut self, counters: &mut Counters) {
-        for sender in self.egress.senders.values_mut().filter(|sender| sender.has_queued()) {
-            sender.send_queued(&mut counters.stats);
-            if !sender.has_queued() {
-                // Fails only if the socket was never added to the epoll set.
-                let _unwatched = self.egress.epoll.delete(&*sender);
-            }
+        for sender in self.egress.senders.values_mut() {
+            sender.resume(&self.egress.epoll, &mut counters.stats);
         }
     }
 }
@@ -154,12 +150,8 @@ impl Egress {
         let (lost, mut retries) = (stats.all_lost(), 0);
         if let Some((sender, to)) = self.senders.get_mut(&path.link).zip(self.destinations.get(&path)) {
             sender.send(to, runs, stats);
-            if sender.has_queued() {
-                retries = 1;
-                // This fails harmlessly if the socket is in the epoll set already. After any other failure, the next
-                // send on this link adds the socket again; the next ping is such a send.
-                let _watched = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, 0));
-            }
+            sender.await_space(&self.epoll, 0);
+            retries = sender.has_queued().into();
         } else {
             stats.lost(Errno::ENETDOWN, count(runs.iter().copied()));
         }

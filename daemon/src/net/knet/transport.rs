@@ -19,7 +19,7 @@ use evensong_core::time::{Instant as CoreInstant, Span};
 use evensong_core::wire::frame::{ring_of, FrameHeader, FrameType};
 use evensong_core::wire::status::is_status;
 use evensong_proto::ids::{LinkId, NodeId, RingId};
-use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
 use super::compress::Compressor;
 use super::crypto::{EnvelopeKey, SESSION_CIPHER};
@@ -33,6 +33,7 @@ use crate::net::interface::Interfaces;
 use crate::net::names::Names;
 use crate::net::reports::Reports;
 use crate::net::{Event, LinkConfig, NetConfig, Outbox, Route, SocketBuffers, Stats, Symptom, Symptoms, Transport};
+use crate::wakeup::ready;
 
 /// The epoll key for interface changes.
 const WATCH: u64 = SOCKET + 1;
@@ -344,8 +345,7 @@ impl Transport for Knet {
 
     fn handle_ready(&mut self, now: Instant) {
         let mut events = [EpollEvent::empty(); knet::LINKS_MAX + 3];
-        let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
-        for event in &events[..count] {
+        for event in ready(&self.epoll, &mut events) {
             match (event.data(), &mut self.names) {
                 (WATCH, _) if self.interfaces.update() => {
                     self.transmitter.retry_offload();

@@ -21,7 +21,7 @@ use evensong_core::wire::status::is_status;
 use evensong_proto::ids::{LinkId, NodeId};
 use evensong_proto::Value;
 use nix::errno::Errno;
-use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
 use self::discovery::Discovery;
 use self::identity::Identities;
@@ -36,6 +36,7 @@ use crate::net::port::{capped_buffers, socket_address, Destination, SOCKET_BUFFE
 use crate::net::reports::Reports;
 use crate::net::stats::Stats;
 use crate::net::{foreign, links, Event, Route, SocketBuffers, Symptom, Symptoms, Transport};
+use crate::wakeup::ready;
 
 /// How often unresolved names are looked up again.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -260,27 +261,18 @@ impl Udp {
                 return self.stats.lost(errno, count(list.iter().copied()));
             }
         };
-        let waited = sender.has_queued();
         self.stats.last_error = None;
         sender.send(to, list, &mut self.stats);
         if let Some(symptom) = self.stats.last_error.take().and_then(Symptom::of_send) {
             self.reports.note(self.peers.get(node).map_or(NodeId(0), |peer| peer.node), LinkId(0), symptom);
         }
-        if sender.has_queued() && !waited {
-            if let Err(error) = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, WRITABLE)) {
-                self.reports.log(LogLevel::Warning, format!("Cannot poll a socket with a full send buffer: {error}"));
-            }
-        }
+        sender.await_space(&self.epoll, WRITABLE);
     }
 
     fn send_waiting(&mut self) {
         let Some(ports) = &mut self.ports else { return };
-        for sender in ports.senders().filter(|sender| sender.has_queued()) {
-            sender.send_queued(&mut self.stats);
-            if !sender.has_queued() {
-                // Fails only if the socket was never added.
-                let _unwatched = self.epoll.delete(&*sender);
-            }
+        for sender in ports.senders() {
+            sender.resume(&self.epoll, &mut self.stats);
         }
     }
 
@@ -432,8 +424,7 @@ impl Transport for Udp {
 
     fn handle_ready(&mut self, now: Instant) {
         let mut events = [EpollEvent::empty(); 8];
-        let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
-        for event in &events[..count] {
+        for event in ready(&self.epoll, &mut events) {
             match event.data() {
                 WATCH if self.interfaces.update() => self.check_interface(now),
                 NAMES => self.on_resolved(now),

@@ -18,6 +18,7 @@ use super::semaphores::{Posix, Semaphores};
 use crate::ipc::listener::{Answer, Gate, Peer, Refusal};
 use crate::ipc::openais::codec::shm::{Files, PREFIXES};
 use crate::ipc::openais::codec::{setup, Headers, Library};
+use crate::ipc::openais::handshake::failure;
 use crate::ipc::openais::handshake::{refusal, supported_service};
 use crate::ipc::shared::{send, ClientFile};
 use crate::sys::mapping::Mapping;
@@ -82,7 +83,7 @@ fn accept(
     resources: Resources,
 ) -> Result<Answer, Refusal> {
     gate.admit(peer, service, resources.memory())?;
-    let failed = |error: io::Error| refusal(peer, Status::NoResources, error);
+    let failed = |error: io::Error| failure(peer, &error);
     let connection = SharedMemory::new(peer, service, library, resources).map_err(failed)?;
     send(&peer.stream, &setup::mapped()).map_err(failed)?;
     Ok(peer.accept(connection, service, None))

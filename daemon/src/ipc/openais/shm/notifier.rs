@@ -69,14 +69,14 @@ impl Notifier {
     pub fn notify_on_space(&mut self) {
         self.socket.notify_on_space();
         if !self.timer_runs && peer_has_read_all(&self.socket.stream) {
-            // If the timer cannot be started, the next iteration of the event loop finds the space.
-            self.timer_runs = self.socket.start_timer(self.delay).is_ok();
+            self.timer_runs = self.socket.start_timer(self.delay);
         }
     }
 
     fn read_notices(&mut self, semaphores: &Semaphores) -> Result<(), Fault> {
         let mut bytes = [0; NOTICE_SIZE];
         for _ in 0..READS_MAX {
+            // A Unix socket fails only if it is empty or closed, and epoll reports the latter.
             let Ok(count @ 1..) = self.socket.stream.read(&mut bytes[self.notice.len()..]) else { return Ok(()) };
             self.notice.extend_from_slice(&bytes[self.notice.len()..][..count]);
             if let Some((uid, gid)) = new_owner(&self.notice)? {

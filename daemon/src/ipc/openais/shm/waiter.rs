@@ -11,11 +11,10 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
-use nix::sys::eventfd::{EfdFlags, EventFd};
-
 use super::semaphores::Semaphores;
 use crate::sys::futex::Timeout;
 use crate::sys::scheduling::share_class;
+use crate::wakeup::Wakeup;
 
 const STACK_SIZE: usize = 128 * 1024;
 /// How long the client's wake semaphore is ignored; see [`Semaphores::wait_for_request`]. The semaphore cannot overflow
@@ -26,7 +25,7 @@ const LIMITED_SECS: i32 = 60;
 struct State {
     armed: AtomicBool,
     stopped: AtomicBool,
-    ready: EventFd,
+    ready: Wakeup,
     unlimited: Timeout,
     limited: Timeout,
 }
@@ -45,7 +44,7 @@ impl State {
     }
 
     fn report(&self) {
-        let _never_full = self.ready.write(1);
+        self.ready.signal();
     }
 }
 
@@ -63,7 +62,7 @@ impl Waiter {
         let state = Arc::new(State {
             armed: true.into(),
             stopped: false.into(),
-            ready: EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?,
+            ready: Wakeup::new()?,
             unlimited: Timeout::from_secs(i32::MAX)?,
             limited: Timeout::from_secs(LIMITED_SECS)?,
         });

@@ -65,7 +65,12 @@ pub fn pooled_iv() -> [u8; BLOCK] {
 }
 
 fn fill(bytes: &mut [u8]) {
-    getrandom::fill(bytes).expect("encryption requires getrandom(2) or /dev/urandom");
+    // A predictable IV would weaken the encryption, so the daemon must not continue without random bytes.
+    if let Err(error) = getrandom::fill(bytes) {
+        let cause =
+            error.raw_os_error().map_or(error.to_string(), |code| std::io::Error::from_raw_os_error(code).to_string());
+        panic!("encryption requires getrandom(2) or /dev/urandom: {cause}");
+    }
 }
 
 #[cfg(test)]
