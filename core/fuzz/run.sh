@@ -13,7 +13,7 @@ done
 # With an explicit target, build scripts are not instrumented.
 host=$(rustc --print host-tuple)
 RUSTFLAGS=$RUSTFLAGS cargo build -q --release --target "$host" --target-dir ../../target/fuzz
-for target in ipc_request knet_packet openais_request qb_request saf status_frame wire_frame; do
+for target in health_summary ipc_request knet_packet openais_request qb_request saf status_frame wire_frame; do
     echo "== $target, $seconds s"
     mkdir -p "corpus/$target" "artifacts/$target"
     "../../target/fuzz/$host/release/$target" -max_total_time="$seconds" -max_len=8192 -print_final_stats=1 \

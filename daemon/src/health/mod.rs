@@ -16,6 +16,8 @@
 
 mod alarms;
 pub mod diagnosis;
+#[cfg(test)]
+mod fuzz;
 mod guard;
 mod inspector;
 mod link;

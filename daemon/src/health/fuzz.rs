@@ -1,0 +1,74 @@
+//! The fuzz target for peers' summaries: decodes them, and diagnoses the cluster that they describe. `core/fuzz` compiles
+//! this file too, and the tests below run it on random input.
+
+use serde::de::value::{Error, U32Deserializer};
+use serde::Deserialize;
+
+use super::diagnosis::{diagnose, Cluster, Layout, Listed, Member};
+use super::summary::{Finding, Kind, Summary};
+
+/// The nodelist has the nodes 1 to `LISTED`. Findings also name node 0 and nodes beyond it.
+const LISTED: u32 = 5;
+const RING: u64 = 8;
+
+/// Each line of `data` is the summary of one member. A line that is no valid summary stands for a list of findings, so
+/// that random input also reaches the diagnosis.
+pub fn run(data: &[u8]) {
+    let lines = data.split(|byte| *byte == b'\n').take(LISTED as usize + 1);
+    let summaries = Vec::from_iter(lines.map(|line| Summary::decode(line).unwrap_or_else(|| summary_of(line))));
+    for summary in &summaries {
+        Summary::decode(&summary.encode()).expect("an encoded summary must be valid");
+    }
+    let listed = |id: u32| Listed { name: format!("n{id}"), hosts: [(0, format!("10.0.0.{id}"))].into() };
+    let nodes = (1..=LISTED).map(|id| (id, listed(id))).collect();
+    let layout =
+        Layout { ports: [(0, 5405), (1, 5406)].into(), nodes, discovery: data.len() % 8 == 7, ..Layout::default() };
+    let members =
+        (1..).zip(&summaries).map(|(node, it)| Member { node, summary: Some(it), ..Member::default() }).collect();
+    let cluster = Cluster {
+        layout: &layout,
+        ring: RING,
+        members,
+        votes: None,
+        withheld: None,
+        has_device: false,
+        observed: Vec::new(),
+    };
+    for problem in diagnose(&cluster) {
+        assert!(!problem.what.chars().chain(problem.advice.chars()).any(char::is_control), "{problem:?}");
+    }
+}
+
+fn summary_of(bytes: &[u8]) -> Summary {
+    let finding = |&[kind, link, peers, figure]: &[u8; 4]| Finding {
+        kind: Kind::deserialize(U32Deserializer::<Error>::new(u32::from(kind % 64))).unwrap_or_default(),
+        link: (link % 4).checked_sub(1),
+        // Nothing guarantees that a peer sorts the ids, or names each only once.
+        peers: (0..8).rev().filter(|bit| peers >> bit & 1 != 0).chain((link > 200).then_some(2)).collect(),
+        detail: char::from(link).to_string(),
+        figure: u64::MAX >> (figure % 64),
+    };
+    Summary { ring: RING, findings: bytes.as_chunks().0.iter().map(finding).collect(), ..Summary::default() }.bounded()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn no_findings_make_the_diagnosis_panic(lines in vec(vec(any::<u8>(), 0..40), 1..6)) {
+            super::run(&lines.join(&b'\n'));
+        }
+
+        #[test]
+        fn no_damage_to_a_summary_makes_the_diagnosis_panic(at in 0usize..150, byte: u8) {
+            let mut text = br#"{"ring":8,"version":"1","settings":{"a":"b"},"reload":{"request":[8,1],"error":"x"},
+                "findings":[{"kind":"link_down","link":1,"peers":[3],"figure":9}]}"#.to_vec();
+            text.retain(|byte| !byte.is_ascii_whitespace());
+            text.insert(at, byte);
+            super::run(&text);
+        }
+    }
+}
