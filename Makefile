@@ -42,7 +42,7 @@ SELF_CHECKS = $(filter-out longer:%,$(SEARCHES))
 # The parts of the gates. In make verify, the computing parts run at idle priority beside the waiting ones. The others
 # run alone, because they measure time or need both CPUs.
 VERIFY_ALONE     = deny test-loaded bench-check
-VERIFY_WAITING   = test-upgrade test-stack lab-contract
+VERIFY_WAITING   = test-upgrade test-stack test-failures lab-contract
 VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-large mutations loom fuzz
 VERIFY_PLATFORMS = test-lib32 test-without-corosync test-packages test-cts test-vm test-rpm test-emulated
 SOAK = quorum-search sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check lab-slow
@@ -123,7 +123,7 @@ report_inherited = $(foreach name,$(1),$(if $(and $(filter environment,$(origin 
         stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-cts test-vm test-rpm test-emulated abi compare clean bench-publish bench-docs \
         test-selected test-unit-rest test-parallel test-foreground test-system test-sim test-timed test-without-corosync bench-check \
         verify deny test-slow sim-hashes sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check \
-        verify-platforms test-loaded test-stack lab-contract lab-slow lab-frontier soak-sweeps soak-random
+        verify-platforms test-loaded test-stack test-failures lab-contract lab-slow lab-frontier soak-sweeps soak-random
 
 all: stage
 
@@ -145,6 +145,7 @@ help:
 	@echo 'make verify        the checks that are too long for CI, in about an hour; needs root, and can be resumed'
 	@echo 'make verify-platforms  the checks in containers, virtual machines and emulators; can be resumed'
 	@echo 'make test-slow     the tests of make verify that need no release; needs root and make deps COROSYNC=1'
+	@echo 'make test-failures fail each kind of system call of a running daemon, and exhaust its limits; needs root'
 	@echo 'make deny          check the licences and duplicate versions of dependencies; needs cargo-deny'
 	@echo 'make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo 'make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
@@ -293,6 +294,9 @@ test-loaded: SLOW_TESTS = --test commands --test event_loop
 test-stack: SLOW_TESTS = --test rolling --test stack
 test-loaded test-stack: need stage
 	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast $(SLOW_TESTS) -- --ignored --skip from_a_release --test-threads 1 --show-output
+
+test-failures: need stage
+	$(CARGO) test $(SYSTEM_TESTS) --test lifecycle -- --ignored system_calls::
 
 deny:
 	@$(CARGO) deny --version >/dev/null 2>&1 || { echo 'cargo-deny is missing: cargo install --locked cargo-deny' >&2; exit 1; }

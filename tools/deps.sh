@@ -101,6 +101,7 @@ tests)
 	need procps 'ps and pkill, for the tests on processes' have ps
 	want iproute2 'ip and tc, for multi-node tests' have_admin ip
 	want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
+	want strace 'fails the system calls of a running daemon' have strace
 	want ethtool "sets the offloads of the benchmark's network" have_admin ethtool
 	want cmake 'for the test of the pkg-config files with CMake' have cmake
 	want mold 'for the same test with other linkers' have mold
