@@ -80,3 +80,18 @@ fn case_c02_one_node_later_with_send_workers() {
 fn case_c02_one_path_later() {
     later(config(), &[2]);
 }
+
+/// Early Linux 7.0 kernels damage only the batches that have no short last segment, which are about this many.
+#[test]
+fn a_path_that_loses_27_percent_of_the_batches_gets_single_datagrams() {
+    let Some(mut cluster) = Cluster::form(&[Evensong; 2], config()) else { return };
+    cluster.lab.rules(2, "add rule netdev lab loss meta length gt 1514 numgen random mod 100 < 27 drop\n");
+    let is_off = |cluster: &Cluster| cluster.lab.node(1).log().contains(SWITCHED_OFF);
+    for _ in 0..400 {
+        if is_off(&cluster) {
+            return cluster.assert_undisturbed();
+        }
+        cluster.burst(&[1], 2, 10_000);
+    }
+    panic!("offload is still on\n{}", cluster.logs());
+}

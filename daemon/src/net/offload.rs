@@ -5,6 +5,7 @@
 //! what became of each batch, which needs no support from the peers. They do not show which peer lost a batch, so
 //! offload is switched off for all peers.
 
+mod losses;
 #[cfg(test)]
 mod tests;
 
@@ -18,11 +19,12 @@ use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast, RELAYED};
 use evensong_core::wire::token::Token;
 use evensong_proto::ids::RingId;
 
+use self::losses::Losses;
 use super::port::RUN_BYTES;
 use super::{Event, Outbox};
 
-/// Offload is switched off after this many consecutive lost batches.
-const LOSSES_MAX: u32 = 8;
+/// A trial succeeds when this many batches have arrived. A path that loses a quarter of them fails long before that.
+const TRIAL_BATCHES: u32 = 256;
 /// The first pause until batches are tried again. The pause doubles with each failed trial, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_secs(30);
 const PAUSE_MAX: Duration = Duration::from_secs(16 * 60);
@@ -155,18 +157,23 @@ impl Tracker {
     }
 }
 
+/// The time from switching offload off until batches have proved to work again.
+#[derive(Debug)]
+struct Trial {
+    /// For how long offload was switched off.
+    pause: Duration,
+    /// The size in bytes of the smallest lost batch. Smaller batches do not count.
+    bytes: usize,
+    /// How many batches have arrived since the pause.
+    arrived: u32,
+}
+
 /// Decides which frames may leave in GSO batches.
 #[derive(Debug, Default)]
 pub struct OffloadGuard {
     tracker: Tracker,
-    /// The number of lost batches that count towards `LOSSES_MAX`.
-    losses: u32,
-    /// The size in bytes of the smallest lost batch. The arrival of a batch of at least that size resets this and
-    /// `losses`. A smaller batch proves nothing, because a faulty path may still pass a batch that is small enough to
-    /// fit into one packet.
-    smallest_lost: Option<usize>,
-    /// For how long offload was last switched off; reset when a batch of at least `smallest_lost` bytes arrives.
-    pause: Option<Duration>,
+    losses: Losses,
+    trial: Option<Trial>,
     paused_until: Option<Instant>,
     /// Consecutive outgoing frames. Batching is either allowed for all of them or forbidden for all of them.
     part: Outbox,
@@ -209,7 +216,7 @@ impl OffloadGuard {
         };
         while let Some(sample) = self.tracker.take_confirmed(stable) {
             if sample.requested.count_ones() < sample.frames {
-                self.on_arrival(sample.bytes);
+                self.on_arrival(&sample);
             } else if sample.resends < RESENDS_MAX {
                 self.on_loss(sample.bytes, now);
             }
@@ -221,31 +228,40 @@ impl OffloadGuard {
         self.event.take()
     }
 
-    fn on_arrival(&mut self, bytes: usize) {
-        if self.smallest_lost.take_if(|lost| *lost <= bytes).is_some() {
-            self.losses = 0;
-            if self.pause.take().is_some() {
-                self.log(LogLevel::Notice, "GSO batches arrive again; segmentation offload is on".to_owned());
-            }
+    fn on_arrival(&mut self, sample: &Sample) {
+        // Random loss of single datagrams hits some frames of a batch, and often the only frame of the shortest ones.
+        // Either kind of sample shows that this may explain the earlier losses.
+        if sample.requested != 0 || sample.frames == 1 {
+            self.losses.dismiss(sample.bytes);
+        } else {
+            self.losses.add_arrival(sample.bytes);
+        }
+        let Some(trial) = self.trial.as_mut().filter(|trial| trial.bytes <= sample.bytes) else { return };
+        trial.arrived += 1;
+        if trial.arrived == TRIAL_BATCHES {
+            self.trial = None;
+            self.log(LogLevel::Notice, "GSO batches arrive again; segmentation offload is on".to_owned());
         }
     }
 
     fn on_loss(&mut self, bytes: usize, now: Instant) {
-        self.smallest_lost = Some(self.smallest_lost.map_or(bytes, |lost| lost.min(bytes)));
-        self.losses += 1;
-        if self.losses < LOSSES_MAX {
+        self.losses.add_loss(bytes);
+        if !self.losses.is_excessive() {
             return;
         }
-        let (level, pause) = match self.pause {
+        let Losses { lost, arrived, smallest } = std::mem::take(&mut self.losses);
+        let (level, pause) = match &self.trial {
             None => (LogLevel::Warning, PAUSE_MIN),
-            Some(last) => (LogLevel::Info, PAUSE_MAX.min(2 * last)),
+            Some(failed) => (LogLevel::Info, PAUSE_MAX.min(2 * failed.pause)),
         };
-        (self.losses, self.pause, self.paused_until) = (0, Some(pause), Some(now + pause));
+        self.trial = Some(Trial { pause, bytes: smallest, arrived: 0 });
+        self.paused_until = Some(now + pause);
         self.tracker.samples.clear();
         let text = format!(
-            "Single datagrams from this node arrive, but {LOSSES_MAX} GSO batches in a row did not: segmentation \
-             offload is off, and is tried again in {} s. Check the network driver and the path, or set \
+            "Single datagrams from this node arrive, but {lost} of {} GSO batches did not: segmentation offload is \
+             off, and is tried again in {} s. Check the kernel, the network driver and the path, or set \
              evensong.offload to no",
+            lost + arrived,
             pause.as_secs()
         );
         self.log(level, text);

@@ -5,6 +5,7 @@ use evensong_core::wire::frame::{hold_cancel, ORDINARY};
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
+use super::losses::EXCESS_MAX;
 use super::*;
 
 const ME: NodeId = NodeId(1);
@@ -119,6 +120,12 @@ impl Harness {
     fn batches(&mut self, fate: Fate) -> u32 {
         (0..100).map(|_| u32::from(self.visit(20, FULL, fate))).sum()
     }
+
+    /// Loses `percent` of the batches, evenly spaced. Returns how many of at most `visits` visits could use batches.
+    fn batches_until_off(&mut self, percent: u32, visits: u32) -> usize {
+        let fate = |visit| if visit * percent % 100 < percent { Fate::LostFrom(0) } else { Fate::Arrives };
+        (0..visits).take_while(|visit| self.visit(20, FULL, fate(*visit))).count()
+    }
 }
 
 #[test]
@@ -142,7 +149,7 @@ fn only_new_data_and_the_token_behind_it_are_batched() {
 fn lost_batches_switch_offload_off_whichever_member_repairs_them() {
     for fate in [Fate::LostFrom(0), Fate::RepairedByPeer] {
         let mut harness = Harness::new();
-        assert_eq!([harness.batches(Fate::Arrives), harness.batches(fate)], [100, LOSSES_MAX]);
+        assert_eq!([harness.batches(Fate::Arrives), harness.batches(fate)], [100, EXCESS_MAX]);
         assert!(matches!(&harness.log[..], [(LogLevel::Warning, text)] if text.contains("evensong.offload")));
     }
 }
@@ -150,7 +157,7 @@ fn lost_batches_switch_offload_off_whichever_member_repairs_them() {
 #[test]
 fn small_batches_that_arrive_do_not_hide_the_loss_of_large_ones() {
     let mut harness = Harness::new();
-    for _ in 0..LOSSES_MAX {
+    for _ in 0..EXCESS_MAX {
         assert!(harness.visit(1, 100, Fate::Arrives) && harness.visit(2, FULL, Fate::LostFrom(0)));
     }
     assert_eq!(harness.batches(Fate::Arrives), 0);
@@ -160,10 +167,38 @@ fn small_batches_that_arrive_do_not_hide_the_loss_of_large_ones() {
 fn overflow_outages_and_occasional_loss_leave_offload_on() {
     let mut harness = Harness::new();
     assert_eq!([harness.batches(Fate::LostFrom(1)), harness.batches(Fate::Outage)], [100, 100]);
-    for visit in 0..100 {
-        assert!(harness.visit(20, FULL, if visit % LOSSES_MAX == 0 { Fate::Arrives } else { Fate::LostFrom(0) }));
-    }
+    assert_eq!(harness.batches_until_off(10, 2000), 2000);
     assert_eq!(harness.log, []);
+}
+
+#[test]
+fn the_loss_of_a_quarter_of_the_batches_switches_offload_off() {
+    let mut harness = Harness::new();
+    assert_eq!(harness.batches_until_off(0, 2000), 2000);
+    assert!(harness.batches_until_off(27, 2000) < 70);
+    assert!(matches!(&harness.log[..], [(LogLevel::Warning, text)] if text.contains("13 of 46")), "{:?}", harness.log);
+}
+
+#[test]
+fn a_few_good_batches_do_not_end_a_trial() {
+    let mut harness = Harness::new();
+    for seconds in [30, 60, 120] {
+        assert!(harness.batches_until_off(27, 2000) < 70);
+        assert!(harness.log.last().is_some_and(|(_, text)| text.contains(&format!("in {seconds} s"))));
+        harness.now += Duration::from_secs(seconds);
+    }
+    assert_eq!(harness.log.len(), 3, "{:?}", harness.log);
+}
+
+/// Each frame is lost on its own, with a probability of one third.
+#[test]
+fn random_loss_of_datagrams_is_not_blamed_on_short_batches() {
+    let (lost, arrives, partly) = (Fate::LostFrom(0), Fate::Arrives, Fate::LostFrom(1));
+    let pairs = [lost, arrives, partly, arrives, partly, arrives, partly, arrives, partly];
+    for (frames, fates) in [(1, &[lost, arrives, arrives][..]), (2, &pairs)] {
+        let mut harness = Harness::new();
+        assert!(fates.iter().cycle().take(500).all(|fate| harness.visit(frames, FULL, *fate)));
+    }
 }
 
 #[test]
@@ -177,12 +212,13 @@ fn loss_is_not_blamed_on_batches_that_were_never_made() {
 fn offload_is_retried_less_and_less_often_until_batches_arrive() {
     let mut harness = Harness::new();
     for seconds in [30, 60, 120, 240, 480, 960, 960] {
-        assert_eq!(harness.batches(Fate::LostFrom(0)), LOSSES_MAX);
+        assert_eq!(harness.batches(Fate::LostFrom(0)), EXCESS_MAX);
         harness.now += Duration::from_secs(seconds - 1);
         assert_eq!(harness.batches(Fate::Arrives), 0);
         harness.now += Duration::from_secs(1);
     }
-    assert_eq!([harness.batches(Fate::Arrives), harness.batches(Fate::LostFrom(0))], [100, LOSSES_MAX]);
+    assert_eq!(harness.batches_until_off(0, TRIAL_BATCHES), TRIAL_BATCHES as usize);
+    assert_eq!(harness.batches(Fate::LostFrom(0)), EXCESS_MAX);
     harness.log.retain(|(level, _)| *level != LogLevel::Info);
     let levels: Vec<LogLevel> = harness.log.iter().map(|(level, _)| *level).collect();
     assert_eq!(levels, [LogLevel::Warning, LogLevel::Notice, LogLevel::Warning]);
