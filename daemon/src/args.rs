@@ -31,7 +31,7 @@ pub struct Args {
     /// Configuration file
     #[arg(short = 'c', long = "config", value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Pid file to write and lock, in place of /run/corosync.pid
+    /// Pid file to write and lock, in place of /run/corosync.pid (a second instance also needs EVENSONG_RUN_DIR)
     #[arg(short = 'l', long = "pid-file", value_name = "FILE")]
     pub pid_file: Option<PathBuf>,
     /// Test the configuration, list every problem, and exit

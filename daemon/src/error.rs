@@ -5,6 +5,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use evensong_proto::RUN_DIR_ENV;
+
 use crate::config::Rejected;
 use crate::log;
 
@@ -48,7 +50,11 @@ pub enum Error {
         reason: String,
     },
     /// A daemon with the same run directory or pid file is running.
-    #[error("another instance is already running: {} holds {path}; stop it first", describe_process(*.pid))]
+    #[error(
+        "another instance is already running: {} holds {path}; stop it first, or give the second instance its own \
+         pid file and run directory (set {RUN_DIR_ENV} for the daemon and its clients)",
+        describe_process(*.pid)
+    )]
     AlreadyRunning {
         /// Its process id, if known.
         pid: Option<i32>,
@@ -132,6 +138,6 @@ mod tests {
             assert_eq!(Error::from(Rejected(problems.into_sorted())).exit_code(), status, "{keys:?}");
         }
         let text = Error::AlreadyRunning { pid: Some(7_000_000), path: "/x".into() }.to_string();
-        assert_eq!(text, "another instance is already running: process 7000000 holds /x; stop it first");
+        assert!(text.starts_with("another instance is already running: process 7000000 holds /x; stop it first"));
     }
 }

@@ -70,3 +70,10 @@ fn case_a14_the_pid_file_can_be_named() {
     assert_eq!(fs::read_to_string(&path).ok(), Some(format!("{}\n", daemon.pid())));
     assert!(daemon.stop().0.success() && !path.exists());
 }
+
+/// With corosync, another pid file and network namespace are enough for a second daemon.
+#[test]
+fn a_second_daemon_with_its_own_pid_file_is_told_to_change_its_run_directory() {
+    let first = Setup::default().start();
+    assert_refused(first.program_line().arg("-l").arg(first.dir().join("second.pid")), 18, "set EVENSONG_RUN_DIR");
+}
