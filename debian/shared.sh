@@ -3,6 +3,14 @@
 has_systemd() { [ -d /run/systemd/system ]; }
 is_installed() { [ "$(dpkg-query -Wf '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 
+refuse() {
+	echo "evensong: $1" >&2
+	exit 1
+}
+
+# Whether Proxmox VE has armed its watchdog, which resets the host if pmxcfs stays without quorum.
+has_active_proxmox_ha() { [ -e "${DPKG_ROOT-}/run/watchdog-mux.active" ]; }
+
 # Whether the node runs corosync's own daemon, which unlike evensong's is linked with libqb.
 runs_corosync() {
 	pid=$(cat /run/corosync.pid 2>/dev/null) || return 1

@@ -116,3 +116,20 @@ fn case_vm_9_the_preinst_searches_once_and_renames_what_others_own() {
     let expected = ["6", "2", "lib/systemd/c.distrib.usr-is-merged", "usr/sbin/a", "usr/sbin/ab.distrib"];
     assert_eq!(Vec::from_iter(output.lines()), expected);
 }
+
+#[test]
+fn active_proxmox_ha_prevents_the_removal_but_not_an_upgrade() {
+    let shared = read("debian/shared.sh") + "has_systemd() { false; }";
+    let prerm = read("debian/evensong.prerm").replace("#SHARED#", &shared);
+    let output = shell(&format!(
+        r#"export DPKG_ROOT=$root
+        prerm() (
+        {prerm}
+        )
+        try() {{ prerm $1 2>&1 && echo $1 passes || echo $1 fails; }}
+        try remove; mkdir -p run/watchdog-mux.active; try upgrade; try remove"#
+    ));
+    let lines = Vec::from_iter(output.lines());
+    let ["remove passes", "upgrade passes", message, "remove fails"] = lines[..] else { panic!("{output}") };
+    assert!(message.contains("systemctl stop pve-ha-lrm") && message.contains("pve-cluster"), "{message}");
+}

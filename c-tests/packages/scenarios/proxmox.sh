@@ -26,6 +26,8 @@ is_back node1
 step 'switch and go back'
 on node1 "$(manual PROXMOX 'Switch a node'); $(manual PROXMOX 'Check it'); evensong status; dpkg -l pve-cluster | grep ^ii"
 runs node1 evensong
+on node1 "test -e /run/watchdog-mux.active; fails apt remove evensong >/run/output 2>&1; grep 'would fence this node' /run/output
+	dpkg -l evensong | grep '^.i'; evensong status"
 on node1 "$(manual PROXMOX 'Go back'); dpkg -l pve-cluster | grep ^ii"
 runs node1 corosync
 is_back node1
