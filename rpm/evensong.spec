@@ -115,6 +115,8 @@ mv %{buildroot}%{_sysconfdir}/default %{buildroot}%{_sysconfdir}/sysconfig
 mv %{buildroot}%{_sysconfdir}/dbus-1 %{buildroot}%{_datadir}
 sed -i 's,/var/log/corosync/,%{_localstatedir}/log/cluster/,' \
     %{buildroot}%{_sysconfdir}/logrotate.d/corosync %{buildroot}%{_datadir}/doc/evensong/examples/corosync.conf
+# An image-based system does not take /var from packages, so systemd must create the log directory.
+sed -i '/^ExecStop=/a LogsDirectory=cluster' %{buildroot}%{_unitdir}/corosync.service
 rmdir %{buildroot}/var/log/corosync
 mkdir -p %{buildroot}%{_sysconfdir}/corosync/uidgid.d %{buildroot}%{_localstatedir}/lib/corosync \
     %{buildroot}%{_localstatedir}/log/cluster

@@ -25,6 +25,7 @@ for package in "${packages[@]}"; do rpm -qp --licensefiles "$package" | grep '/T
 for package in "${packages[@]}"; do rpm2archive - <"$package" | tar -xz -C "$root"; done
 # /usr/sbin/corosync must be a regular file with one name. As a symlink or hard link it could get another SELinux label.
 [ "$(stat -c '%F %h' "$root/usr/sbin/corosync")" = 'regular file 1' ]
+grep -x LogsDirectory=cluster "$root/usr/lib/systemd/system/corosync.service"
 [ -z "$(find "$root" -xtype l ! -lname '/*')" ]
 "$root/usr/sbin/evensongd" -t -c "$root"/usr/share/doc/evensong*/examples/corosync.conf
 "$root/usr/bin/evensong" sandbox -- "$root/usr/bin/evensong" status

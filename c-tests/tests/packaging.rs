@@ -133,3 +133,15 @@ fn active_proxmox_ha_prevents_the_removal_but_not_an_upgrade() {
     let ["remove passes", "upgrade passes", message, "remove fails"] = lines[..] else { panic!("{output}") };
     assert!(message.contains("systemctl stop pve-ha-lrm") && message.contains("pve-cluster"), "{message}");
 }
+
+/// Applies the commands of the spec that edit the unit.
+#[test]
+fn the_unit_of_the_rpm_creates_the_log_directory() {
+    let spec = read("rpm/evensong.spec");
+    let edits = spec.lines().filter(|line| line.ends_with("%{_unitdir}/corosync.service"));
+    let edits = Vec::from_iter(edits).join("\n").replace("%{buildroot}%{_unitdir}", "$root");
+    let template = stage::root().join("dist/corosync.service.in");
+    let unit = shell(&format!("cp '{}' corosync.service\n{edits}\ncat corosync.service", template.display()));
+    let service = unit.split("\n\n").find(|section| section.starts_with("[Service]")).expect("a section");
+    assert!(service.lines().any(|line| line == "LogsDirectory=cluster"), "{unit}");
+}
