@@ -167,9 +167,10 @@ impl Outcome {
 
     /// For `-t`: the problems to print, and whether the file passes. The daemon can start with any file that passes.
     /// With `strict`, warnings fail the test too.
-    pub fn for_test(self, strict: bool) -> (Vec<Problem>, bool) {
+    pub fn for_test(mut self, strict: bool) -> (Vec<Problem>, bool) {
         let limit = if strict { Severity::Warning } else { Severity::Flaw };
         let passes = self.config.is_some() && self.problems.iter().all(|problem| problem.severity < limit);
+        self.problems.extend(problem::one_edit_note(&self.problems));
         (self.problems, passes)
     }
 }

@@ -155,6 +155,24 @@ impl Rejected {
     }
 }
 
+/// The note that ends a list with several errors. A tool that tests the file after each changed key refuses every
+/// single correction, and then shows only the other errors.
+pub fn one_edit_note(problems: &[Problem]) -> Option<Problem> {
+    let errors = match problems.iter().filter(|problem| problem.severity >= Severity::Flaw).count() {
+        0 | 1 => return None,
+        2 => "both errors",
+        _ => "all errors",
+    };
+    Some(Problem {
+        severity: Severity::Info,
+        at: None,
+        key: String::new(),
+        text: format!("correct {errors} in one edit, because the file fails this test while one remains"),
+        hint: "with crmsh, use \"crm corosync edit\" instead of \"crm corosync set\"".to_owned(),
+        concern: None,
+    })
+}
+
 /// Maximum number of problems listed per severity. Further ones are only counted.
 const LISTED_MAX: usize = 50;
 

@@ -62,6 +62,15 @@ impl<'a> Checker<'a> {
         id != 0 && (self.options.nodes.is_empty() || self.options.nodes.iter().any(|listed| listed.node.0 == id))
     }
 
+    /// Whether `two_node` applies. A larger cluster ignores it, so it must not hide or cause another problem there.
+    fn is_two_node(&self) -> bool {
+        self.options.two_node && self.options.nodes.len() <= 2
+    }
+
+    fn waits_for_all(&self) -> bool {
+        self.options.wait_for_all.unwrap_or(self.is_two_node())
+    }
+
     fn values(&mut self) {
         for key in SWITCHES {
             if let Some(value @ 2..=255) = self.number(key) {
@@ -97,9 +106,9 @@ impl<'a> Checker<'a> {
             return;
         } else if quorum * 2 <= total {
             (Flaw, "two partitions can both be quorate")
-        } else if expected > total && self.options.wait_for_all.unwrap_or(self.options.two_node) {
+        } else if expected > total && self.waits_for_all() {
             (Flaw, "wait_for_all never ends")
-        } else if quorum > total && !self.options.two_node {
+        } else if quorum > total && !self.is_two_node() {
             (Flaw, "the cluster can never be quorate")
         } else {
             (Warning, "remove the line to use that total")
@@ -130,7 +139,7 @@ impl<'a> Checker<'a> {
             let text = format!("requires 1 vote per node, but node {} has {}", listed.node.0, listed.votes);
             self.report(Flaw, "last_man_standing", text);
         }
-        if !self.options.wait_for_all.unwrap_or(self.options.two_node) {
+        if !self.waits_for_all() {
             let text = "without wait_for_all: 1, restarted nodes can form a second quorate partition";
             self.report(Warning, "last_man_standing", text);
         }

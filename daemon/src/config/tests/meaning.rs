@@ -165,6 +165,28 @@ fn one_mistake_causes_one_error() {
 }
 
 #[test]
+fn all_errors_are_listed_with_the_advice_to_correct_them_in_one_edit() {
+    let device = "device {;model: net;votes: 2;net {;host: q;};}";
+    for (lines, keys, advice) in [
+        ("two_node: 1".to_owned(), "two_node", None),
+        ("two_node: 1;expected_votes: 1".to_owned(), "two_node expected_votes", Some("both errors in one edit")),
+        ("two_node: 1;wait_for_all: 0;expected_votes: 6".to_owned(), "two_node expected_votes", Some("both")),
+        (
+            format!("two_node: 1;last_man_standing: 1;expected_votes: 12;{device}"),
+            "two_node last_man_standing expected_votes",
+            Some("all errors in one edit"),
+        ),
+    ] {
+        let (problems, _) = verify("#quorum", &lines).for_test(false);
+        let errors = problems.iter().filter(|problem| problem.severity >= Severity::Flaw);
+        assert_eq!(Vec::from_iter(errors.map(|error| error.key.replace("quorum.", ""))).join(" "), keys);
+        let note = problems.iter().find(|problem| problem.hint.contains("crm corosync edit"));
+        assert_eq!(note.is_some(), advice.is_some(), "{problems:?}");
+        assert!(note.zip(advice).is_none_or(|(note, advice)| note.text.contains(advice)), "{note:?}");
+    }
+}
+
+#[test]
 fn a_standalone_node_has_its_timers_checked() {
     accepted(&load_here("totem {\ntoken: 10\n}\nevensong {\nsingle_node: yes\n}\n"), &["2: error", "at least 30 ms"]);
 }
