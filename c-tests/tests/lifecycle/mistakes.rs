@@ -84,7 +84,7 @@ const MISTAKES: &[Mistake] = &[
     ("a log file in a missing directory", &[("to_syslog: no", "to_syslog: no\n    to_logfile: yes\n    logfile: /nowhere/c.log")], 7, &[
         ":26: error: logging.logfile|/nowhere/c.log",
     ]),
-    ("a no-break space", &[("nodeid: 2", "nodeid:\u{a0}2")], 8, &[":14: error: nodelist.node.nodeid|U+00A0"]),
+    ("a zero-width space", &[("nodeid: 2", "nodeid:\u{200b}2")], 8, &[":14: error: nodelist.node.nodeid|U+200B"]),
     ("a name that is empty", &[("cluster_name: lab", "cluster_name:")], 0, &[":3: warning: totem.cluster_name|unset"]),
 ];
 

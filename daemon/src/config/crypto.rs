@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::legacy::UPGRADE_HINT;
 use super::parse::{quoted, raw_value, Entry, Section, QUOTED_MAX};
 use super::problem::{Concern, Problems, Severity};
-use super::totem;
+use super::{blank, totem};
 use crate::net::knet::crypto::{Cipher, CryptoConfig, Hash, Key, KeyError};
 use crate::net::TransportKind;
 
@@ -106,6 +106,11 @@ fn check_mode(path: &Path, entry: &Entry, problems: &mut Problems) {
 
 fn inline_key(entry: &Entry, source: &KeySource<'_>, problems: &mut Problems) -> Option<Key> {
     let value = raw_value(source.text, entry);
+    if blank::has_no_break(value) {
+        problems
+            .warning(&entry.at, "totem.key", "starts or ends with a no-break space (U+00A0), which is part of the key")
+            .hint("remove it on all nodes; corosync 3.1.8 and later read a different key");
+    }
     // Corosync includes the string's terminating NUL in the key.
     let key = Key::new(&Zeroizing::new([value, &[0]].concat())).ok();
     if key.is_none() {

@@ -11,6 +11,7 @@
 //! node with built-in defaults.
 
 mod addresses;
+mod blank;
 mod check;
 mod crypto;
 mod encoding;

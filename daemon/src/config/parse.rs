@@ -1,4 +1,4 @@
-//! Parses `corosync.conf` into a tree of sections, with the syntax that corosync 3.1.7 accepts.
+//! Parses `corosync.conf` into a tree of sections, with the syntax that corosync 3.1 accepts.
 //!
 //! Leading and trailing blanks are ignored, and a line that starts with `#` is a comment. A line with `{` opens a
 //! section; otherwise a line with `:` is a setting; otherwise `}` closes a section. Quotes are part of the value.
@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::keys::{kind, Kind};
 use super::problem::{Place, Problems};
-use super::secret;
+use super::{blank, secret};
 
 /// Longest line in bytes, the newline not counted.
 pub const LINE_MAX: usize = 510;
@@ -178,6 +178,7 @@ fn read(text: &[u8], file: &Arc<Path>, cuts_text: bool, problems: &mut Problems)
         after_secret: false,
         cuts_text,
         first_comment: None,
+        has_no_break: false,
     };
     let mut line = 0;
     for raw in text.split(|byte| *byte == b'\n') {
@@ -211,12 +212,15 @@ struct Reader<'a> {
     cuts_text: bool,
     /// The first trailing comment that corosync would refuse.
     first_comment: Option<Place>,
+    /// Whether a no-break space has been noted.
+    has_no_break: bool,
 }
 
 impl Reader<'_> {
     fn take(&mut self, raw: &[u8], at: Place) {
+        self.note_no_break(raw, &at);
         // Skip an empty line, a comment line, or a line with only a form feed.
-        if let comment @ ([] | [b'#', ..] | b"\x0c") = trim_bytes(raw) {
+        if let comment @ ([] | [b'#', ..] | b"\x0c") = blank::trim(raw) {
             if comment.contains(&b'\r') {
                 self.problems.warning(&at, "", "mixed line ends: the text after the CR is part of the comment");
             }
@@ -231,19 +235,19 @@ impl Reader<'_> {
             self.problems.error(&at, "", "line contains a NUL byte");
             return;
         }
-        if self.take_secret(trim_bytes(raw), &at) {
+        if self.take_secret(blank::trim(raw), &at) {
             return;
         }
-        let text = String::from_utf8_lossy(raw);
+        let (text, is_lossy) = blank::decode(raw);
         let line = blank_trim(&text);
-        if matches!(text, std::borrow::Cow::Owned(_)) {
+        if is_lossy {
             self.problems.warning(
                 &at,
                 "",
                 format!("line is not valid UTF-8; invalid bytes replaced: \"{}\"", raw.escape_ascii()),
             );
         }
-        let indent = text.len() - text.trim_start_matches([' ', '\t']).len();
+        let indent = text.chars().take_while(|c| blank::CHARS.contains(c)).count();
         let word = self.lone_word.take();
         if let Some((before, after)) = line.split_once('{') {
             self.open_section(before, after, indent, &at, word);
@@ -265,16 +269,27 @@ impl Reader<'_> {
         }
     }
 
+    /// Notes the first line in which a no-break space serves as white space.
+    fn note_no_break(&mut self, line: &[u8], at: &Place) {
+        let code = line.split(|byte| *byte == b'#').next().unwrap_or_default();
+        if !self.has_no_break && code.splitn(2, |byte| b":{".contains(byte)).any(blank::has_no_break) {
+            self.has_no_break = true;
+            self.problems
+                .info(at, "", "corosync reads a no-break space (U+00A0) as white space only in Latin-1, from 3.1.8")
+                .hint("for corosync nodes and evensong 0.4.0 or older, replace each one with a space");
+        }
+    }
+
     /// Removes a trailing comment. After a free-text value, corosync treats the comment as part of the value. Because
     /// all nodes of a ring must read the same settings, this parser does the same, unless `cuts_text` is set. The value
     /// of an unknown key, and the cluster key, are never cut.
     fn without_comment<'a>(&mut self, line: &'a [u8], at: &Place) -> &'a [u8] {
-        let Some(end) = line.windows(2).position(|pair| b" \t{}".contains(&pair[0]) && pair[1] == b'#') else {
+        let may_end = |code: &&[u8]| matches!(code, [.., b'{' | b'}']) || blank::strip_last(code).is_some();
+        let Some(code) = (0..line.len()).filter(|at| line[*at] == b'#').map(|at| &line[..at]).find(may_end) else {
             return line;
         };
-        let code = &line[..=end];
         if let Some(colon) = code.iter().position(|byte| *byte == b':').filter(|_| !code.contains(&b'{')) {
-            let key = std::str::from_utf8(trim_bytes(&code[..colon])).unwrap_or_default();
+            let key = std::str::from_utf8(blank::trim(&code[..colon])).unwrap_or_default();
             match kind(&self.top().path, key) {
                 None | Some(Kind::Secret) => return line,
                 Some(Kind::Text | Kind::Word(_)) if !self.cuts_text => return line,
@@ -294,7 +309,7 @@ impl Reader<'_> {
         let name = secret::name(&self.top().path, line);
         self.after_secret = is_wrapped || name.is_some();
         if let Some(name) =
-            name.filter(|name| trim_bytes(&line[name.len()..]).starts_with(b":") && !line.contains(&b'{'))
+            name.filter(|name| blank::trim(&line[name.len()..]).starts_with(b":") && !line.contains(&b'{'))
         {
             self.entry(name, "", at.clone());
         } else if self.after_secret {
@@ -317,7 +332,7 @@ impl Reader<'_> {
     }
 
     fn open_section(&mut self, before: &str, after: &str, indent: usize, at: &Place, word: Option<(String, Place)>) {
-        let mut name = before.trim_end_matches([' ', '\t', ':']).to_owned();
+        let mut name = before.trim_end_matches(|c| c == ':' || blank::CHARS.contains(&c)).to_owned();
         let after = blank_trim(after);
         let mut opened = at.clone();
         if name.is_empty() {
@@ -436,22 +451,15 @@ impl Reader<'_> {
     }
 }
 
-/// Trims spaces and tabs, but no other white space.
 fn blank_trim(text: &str) -> &str {
-    text.trim_matches([' ', '\t'])
+    text.trim_matches(blank::CHARS)
 }
 
-fn trim_bytes(mut bytes: &[u8]) -> &[u8] {
-    while let [b' ' | b'\t', rest @ ..] | [rest @ .., b' ' | b'\t'] = bytes {
-        bytes = rest;
-    }
-    bytes
-}
-
-/// The bytes of an entry's value in the `text` from which it was parsed.
+/// The bytes of an entry's value in the `text` from which it was parsed. No-break spaces stay part of it, because
+/// trimming them would change the cluster key of a running cluster.
 pub fn raw_value<'a>(text: &'a [u8], entry: &Entry) -> &'a [u8] {
     let line = text.split(|byte| *byte == b'\n').nth(entry.at.line as usize - 1).unwrap_or_default();
-    trim_bytes(line.splitn(2, |byte| *byte == b':').nth(1).unwrap_or_default())
+    blank::trim_plain(line.splitn(2, |byte| *byte == b':').nth(1).unwrap_or_default())
 }
 
 /// Whether `text` is valid as the name of a key or section.

@@ -102,7 +102,7 @@ fn keys_and_words() {
     rejected(&with("to_syslog: no", "to_syslog: maybe"), &["15: error: logging.to_syslog", "yes, no"]);
     rejected(&with("to_syslog: no", "syslog_priority: loud"), &["15: error: logging.syslog_priority", "notice"]);
     accepted(&with("127.0.0.1", "127.0.0.1 # me"), &["10: info", "comment on a line of its own"]);
-    rejected(&with("nodeid: 1", "nodeid: \u{a0}1"), &["9: error", "\\xc2\\xa0"]);
+    rejected(&with("nodeid: 1", "nodeid: \u{200b}1"), &["9: error", "\\xe2\\x80\\x8b"]);
     accepted(&with("cluster_name: lab", "cluster_name:"), &["3: warning: totem.cluster_name", "empty"]);
     rejected(&load_here(""), &["the file is empty"]);
 }

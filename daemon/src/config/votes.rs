@@ -153,7 +153,7 @@ impl<'a> Checker<'a> {
             return;
         }
         let mut seen = BTreeSet::new();
-        for word in list.split_whitespace().take_while(|word| !word.starts_with('#')) {
+        for word in list.split_ascii_whitespace().take_while(|word| !word.starts_with('#')) {
             match word.parse() {
                 Ok(id) if !self.is_node(id) => self.report(Flaw, key, format!("no node has the id {id}")),
                 Ok(id) if !seen.insert(id) => self.report(Warning, key, format!("lists node {id} twice")),

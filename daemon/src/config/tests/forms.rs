@@ -22,7 +22,35 @@ fn saved_forms(text: &str) -> Vec<Vec<u8>> {
         text.replace('{', "{ # a: {").replace('}', "}# b: }").replace("1\n", "1\t# {c}\n").into(),
         text.replace('\n', " # note\n").into(),
         [text.as_bytes(), b"# caf\xe9", &[b'-'; 2000]].concat(),
+        with_blank(&text.replace('\n', " \n "), b"\xa0"),
+        with_blank(&text.replace('\n', " \n "), b"\xc2\xa0"),
+        with_blank(&text.replace(':', " :").replace('\n', " # note\n"), b"\xa0"),
     ]
+}
+
+/// Replaces each space with `blank`.
+fn with_blank(text: &str, blank: &[u8]) -> Vec<u8> {
+    Vec::from_iter(text.split(' ').map(str::as_bytes)).join(blank)
+}
+
+/// In UTF-8, the last byte of U+00E0 is that of a no-break space.
+#[test]
+fn a_no_break_space_is_removed_only_around_a_value() {
+    for (written, read) in
+        [("voil\u{e0}", "voil\u{e0}"), ("\u{a0}voil\u{e0}\u{a0}", "voil\u{e0}"), ("a\u{a0}b", "a\u{a0}b")]
+    {
+        assert_eq!(with("lab", written).for_start().expect("a valid file").node.cluster_name, read);
+    }
+    accepted(&with("nodeid: 1", "nodeid:\u{a0}1"), &["9: info", "U+00A0", "3.1.8"]);
+}
+
+#[test]
+fn a_no_break_space_stays_in_the_cluster_key() {
+    let key = format!("\u{a0}{}", "k".repeat(200));
+    let outcome = load_here(&two().replace("transport: udpu", &format!("secauth: on\nkey: {key}")));
+    accepted(&outcome, &["5: warning: totem.key", "part of the key"]);
+    let used = outcome.for_start().expect("a valid file").node.inline_key.expect("a key");
+    assert_eq!(used.reveal(), Value::text(key));
 }
 
 #[test]
@@ -60,7 +88,7 @@ fn an_error_is_not_hidden_by_many_warnings() {
 
 proptest::proptest! {
     #[test]
-    fn damaged_files_either_start_or_have_an_error(form in 0..12_usize, edits: [(usize, u8); 3]) {
+    fn damaged_files_either_start_or_have_an_error(form in 0..15_usize, edits: [(usize, u8); 3]) {
         let mut bytes = saved_forms(&two()).swap_remove(form);
         let len = bytes.len();
         edits.into_iter().for_each(|(at, byte)| bytes[at % len] = byte);
