@@ -15,10 +15,11 @@ const COMMANDS: [&str; 6] = [
 ];
 
 /// Removes the values of the `stats.` keys, and keeps their names and types. The keys for a link's state (`connected`,
-/// `enabled` and `mtu`) and all other lines stay as they are.
+/// `enabled` and `mtu`) and all other lines stay as they are, except for the links' ports, which corosync shows only
+/// from release 3.1.10.
 fn without_counts(output: &str) -> String {
     let is_state = |line: &str| [".connected ", ".enabled ", ".mtu "].iter().any(|name| line.contains(name));
-    let lines = output.lines().map(|line| match line.split_once(" = ") {
+    let lines = output.lines().filter(|line| !line.contains(".mcastport ")).map(|line| match line.split_once(" = ") {
         Some((key, _)) if key.starts_with("stats.") && !is_state(line) => key,
         _ => line,
     });
@@ -55,6 +56,8 @@ fn links_are_shown_and_logged_as_by_corosync() {
     // Corosync prints all addresses of a node in the address family of the first address, so this output is not
     // compared with corosync's.
     assert_eq!(evensong.node(1).tool("corosync-cfgtool -a 2"), "10.88.0.2 fd88:1::2\n");
+    let port = "runtime.config.totem.interface.1.mcastport";
+    assert_eq!(evensong.node(1).tool(&format!("corosync-cmapctl -g {port}")), format!("{port} (u16) = 5406\n"));
     let both = [reference, evensong];
     assert_same(&both);
     both.iter().for_each(|cluster| cluster.lab.cut_link(2, 0));

@@ -9,6 +9,9 @@ use super::parse::{quoted, Entry, Section, Tree};
 use super::problem::{Problems, Severity};
 use super::spelling::nearest;
 
+/// The sections in which corosync refuses unknown keys and, since 3.1.10, subsections.
+const STRICT: [&str; 2] = ["uidgid", "totem.interface.member"];
+
 /// Checks the whole tree.
 pub fn check(tree: &Tree, problems: &mut Problems) {
     check_section(&tree.root, tree.balanced, problems);
@@ -30,6 +33,8 @@ fn check_section(section: &Section, names: bool, problems: &mut Problems) {
         let obsolete = OBSOLETE.iter().find(|(name, _)| *name == inner.path);
         if let Some((_, instead)) = obsolete {
             problems.warning(&inner.at, &inner.path, "section is obsolete and ignored").hint(*instead);
+        } else if names && STRICT.contains(&section.path.as_str()) {
+            problems.flaw(&inner.at, &inner.path, "subsections are not allowed here").hint("remove the section");
         } else if rule(&inner.path).is_none() && names {
             // The keys of an unknown section are not reported individually.
             unknown_section(inner, &section.path, problems);
@@ -64,8 +69,7 @@ fn unknown_key(section: &Section, entry: &Entry, problems: &mut Problems) {
     }
     let own = rule(&section.path).map_or(&[][..], |rule| rule.keys);
     let wants_hint = !problems.is_full(Severity::Warning);
-    // Corosync accepts unknown keys, except in these two sections.
-    let strict = ["uidgid", "totem.interface.member"].contains(&section.path.as_str());
+    let strict = STRICT.contains(&section.path.as_str());
     let path = section.key_path(&entry.key);
     let problem = if strict {
         let allowed: Vec<&str> = own.iter().map(|(name, _)| *name).collect();

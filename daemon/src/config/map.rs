@@ -1,4 +1,4 @@
-//! Converts the parsed file into cmap keys, with the names and types that corosync 3.1.7 uses.
+//! Converts the parsed file into cmap keys, with the names and types that corosync 3.1 uses.
 //!
 //! Most keys are named after their path in the file, and an integer's type follows from its range. Repeatable sections
 //! are identified by a number (nodes, links) or by a name (logging subsystems).
@@ -23,6 +23,9 @@ pub type Keys = BTreeMap<String, Value>;
 
 /// Key prefixes that the daemon reserves for its own state. A file cannot set them directly.
 const RESERVED: [&str; 5] = ["runtime.", "config.", "internal_configuration.", "uidgid.", evensong_core::stats::PREFIX];
+
+/// The text around the link number in the key that shows the port of a knet link.
+const PORT_KEY: (&str, &str) = ("runtime.config.totem.interface.", ".mcastport");
 
 /// The values that were derived from the file and also appear in cmap.
 pub struct Facts<'a> {
@@ -54,6 +57,9 @@ pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys 
             writer.keys.entry(format!("totem.interface.0.{key}")).or_insert(value);
         }
     }
+    for link in facts.net.iter().flat_map(|net| &net.knet.links) {
+        writer.keys.insert(format!("{}{}{}", PORT_KEY.0, link.number, PORT_KEY.1), Value::U16(link.port));
+    }
     writer.keys
 }
 
@@ -63,7 +69,9 @@ const DELETED_ON_RELOAD: [&str; 7] =
 
 /// The edits that bring `map` in line with the `keys` of a reloaded file, by corosync's rules.
 pub fn edits(map: &Map, keys: &Keys) -> Vec<MapEdit> {
-    let gone = DELETED_ON_RELOAD.iter().flat_map(|prefix| map.iter(prefix)).filter(|(key, _)| !keys.contains_key(*key));
+    let ports = map.iter(PORT_KEY.0).filter(|(key, _)| key.ends_with(PORT_KEY.1));
+    let owned = DELETED_ON_RELOAD.iter().flat_map(|prefix| map.iter(prefix)).chain(ports);
+    let gone = owned.filter(|(key, _)| !keys.contains_key(*key));
     let gone = gone.map(|(key, _)| MapEdit::Delete { key: key.to_owned() });
     let new = keys.iter().filter(|(key, value)| map.get(key) != Some(value));
     gone.chain(new.map(|(key, value)| MapEdit::Set { key: key.clone(), value: value.clone() })).collect()
@@ -141,6 +149,19 @@ impl Writer<'_> {
         for entry in section.entries.iter().rev().chain(names) {
             self.set(format!("{prefix}.{}", entry.key), Value::text(entry.value.clone()), entry);
         }
+        self.subsections(section, prefix);
+    }
+
+    /// Adds the keys in the subsections of a node or logging subsystem, as text. The daemon itself uses none of them,
+    /// and has reported each subsection as unknown, so a key with an invalid name is only left out.
+    fn subsections(&mut self, section: &Section, prefix: &str) {
+        for inner in &section.sections {
+            let prefix = format!("{prefix}{}", &inner.path[section.path.len()..]);
+            let keys =
+                inner.entries.iter().map(|entry| (format!("{prefix}.{}", entry.key), Value::text(entry.value.clone())));
+            self.keys.extend(keys.filter(|(key, _)| is_name(key)));
+            self.subsections(inner, &prefix);
+        }
     }
 
     fn nodes(&mut self, root: &Section, facts: &Facts<'_>) {
@@ -152,6 +173,7 @@ impl Writer<'_> {
                         self.set(format!("nodelist.node.{n}.{}", entry.key), value, entry);
                     }
                 }
+                self.subsections(node, &format!("nodelist.node.{n}"));
             }
         }
         for (n, id) in facts.ids.iter().enumerate() {

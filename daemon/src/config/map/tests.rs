@@ -58,3 +58,15 @@ fn edits_bring_the_map_in_line_with_the_file() {
     apply(&load(&format!("{FILE}evensong {{\naccelerated_frames: 20\n}}\n")).keys);
     assert_eq!(apply(&load(FILE).keys).1, load(FILE).keys);
 }
+
+#[test]
+fn subsections_of_nodes_and_subsystems_keep_their_names() {
+    let keys = load(
+        "totem {\nversion: 2\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\nrack {\nnodeid: 7\n}\n}\n}\n\
+         logging {\nlogger_subsys {\nsubsys: CPG\na {\nb {\ndebug: on\n}\n}\nnot a name {\nkey2: 1\n}\n}\n}\n",
+    )
+    .keys;
+    assert_eq!(keys["nodelist.node.0.nodeid"], Value::U32(1));
+    assert_eq!(keys["nodelist.node.0.rack.nodeid"], Value::text("7"));
+    assert_eq!(keys["logging.logger_subsys.CPG.a.b.debug"], Value::text("on"));
+}

@@ -193,3 +193,16 @@ fn a_reload_changes_links_and_keys_but_not_link_mode_dscp_ports_or_addresses() {
     assert_eq!(net.knet.links.iter().map(|link| link.port).collect::<Vec<_>>(), [6001, 6002]);
     rejected(&reloaded(&old, &old.replace("127.0.1.2", "127.0.1.9")), &["ring1_addr", "cannot change the address"]);
 }
+
+#[test]
+fn cmap_shows_the_port_of_each_existing_link() {
+    let mut map = evensong_core::map::Map::default();
+    for (key, value) in load_here(&file(&interface(1, "mcastport: 6001"), &[0, 1])).for_start().expect("valid").keys {
+        map.set(&key, value).expect("a valid key");
+    }
+    let key = |link: u8| format!("runtime.config.totem.interface.{link}.mcastport");
+    assert_eq!([map.get(&key(0)), map.get(&key(1))], [Some(&Value::U16(5405)), Some(&Value::U16(6001))]);
+    let edits = edits(&map, &load_here(&file("", &[0])).for_start().expect("a valid file").keys);
+    assert!(edits.contains(&evensong_core::input::MapEdit::Delete { key: key(1) }), "{edits:?}");
+    assert!(!load_here(GOOD).for_start().expect("a valid file").keys.contains_key(&key(0)));
+}

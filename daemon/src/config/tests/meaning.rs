@@ -71,6 +71,8 @@ udpu;#totem;interface { | udp;interface {;mcastaddr: 224.0.0.1 | warning: | rese
 #top | system {;sched_rr: no;priority: 40;} | warning: system.priority | -20 to 19
 #top | system {;state_dir: /dev/null/state;} | error: system.state_dir | /dev/null is not a directory
 #top | system {;state_dir: state;} | warning: system.state_dir | relative
+#top | uidgid {;more {;uid: 5;};} | error: uidgid.more | not allowed
+#interface | member {;more {;};} | error: totem.interface.member.more | not allowed
 #top | uidgid {;uid: 4294967295;} | error: uidgid.uid | reserved
 #top | logging {;logging_daemon {;debug: on;};} | error: logging.logging_daemon.name | missing
 #top | logging {;logging_daemon {;name: corosync;debug: yes;};} | error: logging.logging_daemon.debug | trace
