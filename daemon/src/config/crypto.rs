@@ -96,6 +96,7 @@ fn key(root: &Section, cause: &Entry, source: &KeySource<'_>, problems: &mut Pro
 
 /// Warns if every user can read or replace the file that has the key.
 fn check_mode(path: &Path, entry: &Entry, problems: &mut Problems) {
+    // The file has just been read. If this call fails all the same, only the warning is missing.
     let mode = path.metadata().map_or(0, |data| data.mode() & 0o7777);
     if mode & OTHERS_READ_WRITE != 0 {
         let text = format!("{} has the cluster's key and mode {mode:04o}, so it is open to all users", path.display());

@@ -39,7 +39,7 @@ mod uidgid;
 pub mod upgrade;
 mod votes;
 
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -111,13 +111,25 @@ impl Source {
         let variable = |name| std::env::var_os(name).filter(|name| !name.is_empty()).map(PathBuf::from);
         let env = variable(FILE_ENV).or_else(|| variable(OPENAIS_FILE_ENV).filter(|_| is_aisexec));
         match named.map(Path::to_owned).or(env) {
-            // The path must be absolute, because the daemon changes its working directory before any reload.
+            // The path must be absolute, because the daemon changes its working directory before any reload. If that
+            // directory is unknown, the path stays relative, and reading it reports any error.
             Some(path) => Source::File(std::path::absolute(&path).unwrap_or(path)),
-            None if Path::new(DEFAULT_FILE).exists() => Source::File(PathBuf::from(DEFAULT_FILE)),
-            None if is_aisexec && Path::new(OPENAIS_FILE).exists() => Source::File(PathBuf::from(OPENAIS_FILE)),
+            None if may_exist(DEFAULT_FILE) => Source::File(PathBuf::from(DEFAULT_FILE)),
+            None if is_aisexec && may_exist(OPENAIS_FILE) => Source::File(PathBuf::from(OPENAIS_FILE)),
             None => Source::BuiltIn,
         }
     }
+}
+
+/// Whether a default file must be read. A broken link, or a file that cannot be examined, must cause an error: a member
+/// of a cluster would otherwise start as a quorate single node.
+fn may_exist(path: &str) -> bool {
+    !Path::new(path).symlink_metadata().is_err_and(|error| is_absent(&error))
+}
+
+/// Whether an error shows that a file does not exist. Any other error says nothing about the file.
+fn is_absent(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
 }
 
 /// All settings, checked.
@@ -191,7 +203,8 @@ pub fn reload(source: Source, before: &Keys) -> Outcome {
     load_for(source, "", &Host::this(), Some(before))
 }
 
-/// The state directory that a source selects, even if the file has errors.
+/// The state directory that a source selects, even if the file has errors. For a file that cannot be read, as by an
+/// unprivileged user, it is the default directory.
 pub fn state_dir(source: &Source) -> PathBuf {
     let (Source::File(path), mut ignored) = (source, Problems::default()) else {
         return SystemConfig::default().state_dir;
@@ -222,6 +235,7 @@ fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let failed = |error| format!("cannot read the file: {error}");
     let file = std::fs::File::open(path).map_err(failed)?;
     let limit = parse::FILE_MAX as u64 + 1;
+    // Without a known size, the buffer is made large enough for any file.
     let size = file.metadata().ok().filter(|data| data.is_file()).map_or(limit, |data| data.len().min(limit));
     // Allocate the whole buffer at once: the text may hold the cluster key, and a reallocation would leave a copy.
     let mut text = Zeroizing::new(Vec::with_capacity(size as usize + 4096));
@@ -239,6 +253,8 @@ fn built_in(ident: &str) -> Outcome {
     );
     let mut problems = Problems::default();
     problems.add(Severity::Info, None, "", text);
+    let system = SystemConfig::default();
+    settings::check_system(&tree.root, &system, &mut problems);
     let notes = problems.into_sorted();
     let config = DaemonConfig {
         source: Source::BuiltIn,
@@ -248,7 +264,7 @@ fn built_in(ident: &str) -> Outcome {
         transport: TransportKind::Udpu,
         nodes: Vec::new(),
         log: LogConfig { ident: ident.to_owned(), ..LogConfig::default() },
-        system: SystemConfig::default(),
+        system,
         limits: Limits::default(),
         socket_mode: own.socket_mode,
         foreign_ipc: own.foreign_ipc,
@@ -299,8 +315,7 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
     let own = settings::own(root);
     let limits = settings::limits(root, &mut problems);
     let readers = settings::readers(root, &limits, &mut problems);
-    let mut access = uidgid::sections(root, &mut problems);
-    uidgid::directory(file, &mut access, &mut problems);
+    let access = uidgid::read(root, before.is_some(), &mut problems);
     let mut nodes = nodes::read(root, &mut problems);
     if let Some(before) = before {
         reload::keep_derived_ids(root, &mut nodes, before);

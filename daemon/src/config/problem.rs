@@ -241,14 +241,23 @@ impl Problems {
         self.worst() == Some(Severity::Error)
     }
 
+    /// Adds the problems of `other`.
+    pub fn append(&mut self, other: Problems) {
+        self.append_up_to(Severity::Error, other);
+    }
+
     /// Adds the problems of `other`, and downgrades its errors so that they fail `-t` but do not prevent the start.
     pub fn append_tolerated(&mut self, other: Problems) {
+        self.append_up_to(Severity::Flaw, other);
+    }
+
+    fn append_up_to(&mut self, worst: Severity, other: Problems) {
         for Problem { severity, at, key, text, hint, .. } in other.list {
-            self.add(severity.min(Severity::Flaw), at.as_ref(), &key, text).hint(hint);
+            self.add(severity.min(worst), at.as_ref(), &key, text).hint(hint);
         }
         // Also count the problems that `other` has omitted from its list.
         for (severity, count) in other.counts {
-            *self.counts.entry(severity.min(Severity::Flaw)).or_default() += count.saturating_sub(LISTED_MAX);
+            *self.counts.entry(severity.min(worst)).or_default() += count.saturating_sub(LISTED_MAX);
         }
     }
 

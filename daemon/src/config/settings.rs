@@ -1,8 +1,9 @@
 //! Reads the `system` and `evensong` sections, and chooses the state directory.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use evensong_core::config::{ReaderLimits, SafConfig};
 use evensong_core::time::Span;
@@ -10,8 +11,9 @@ use evensong_core::time::Span;
 use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
 
 use super::check::{parse_int, parse_mode, parse_priority, parse_size};
+use super::is_absent;
 use super::parse::Section;
-use super::problem::Problems;
+use super::problem::{Problems, Severity};
 use crate::ipc::{ForeignIpc, Limits};
 
 /// The candidates for the default state directory: corosync's, and one for hosts without corosync.
@@ -19,27 +21,45 @@ const STATE_DIRS: [&str; 2] = ["/var/lib/corosync", "/var/lib/evensong"];
 
 /// The default state directory. An instance with its own run directory keeps its state below that directory, because
 /// instances on one host must not share persistent state.
-fn default_state_dir() -> PathBuf {
+fn default_state_dir(unreadable: &mut Vec<String>) -> PathBuf {
     let own = std::env::var_os(RUN_DIR_ENV).filter(|dir| !dir.is_empty() && dir != DEFAULT_RUN_DIR);
     if own.is_some() {
         return crate::config::run_dir().join("state");
     }
-    last_used(STATE_DIRS.map(PathBuf::from))
+    last_used(STATE_DIRS.map(PathBuf::from), unreadable)
 }
 
 /// Chooses the directory with the most recently written ring id file, so that installing corosync does not hide
 /// existing state. If neither has such a file, chooses corosync's directory if that exists.
-fn last_used([corosync, evensong]: [PathBuf; 2]) -> PathBuf {
-    let last_ring = |dir: &PathBuf| {
-        let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
-        let rings = files.filter(|file| file.file_name().to_string_lossy().starts_with("ringid_"));
-        rings.filter_map(|file| file.metadata().ok()?.modified().ok()).max()
+/// The error of a directory that cannot be searched is added to `unreadable`.
+fn last_used([corosync, evensong]: [PathBuf; 2], unreadable: &mut Vec<String>) -> PathBuf {
+    let mut search = |dir: &Path| {
+        last_ring(dir).unwrap_or_else(|error| {
+            unreadable.extend((!is_absent(&error)).then(|| format!("{}: {error}", dir.display())));
+            None
+        })
     };
-    if corosync.is_dir() && last_ring(&corosync) >= last_ring(&evensong) {
+    if search(&corosync) >= search(&evensong) && corosync.is_dir() {
         corosync
     } else {
         evensong
     }
+}
+
+/// When a ring id file in the directory was last written.
+fn last_ring(dir: &Path) -> io::Result<Option<SystemTime>> {
+    let mut last = None;
+    for file in std::fs::read_dir(dir)? {
+        let file = file?;
+        if file.file_name().to_string_lossy().starts_with("ringid_") {
+            match file.metadata() {
+                // A running daemon has just renamed its temporary file.
+                Err(error) if is_absent(&error) => {}
+                data => last = last.max(Some(data?.modified()?)),
+            }
+        }
+    }
+    Ok(last)
 }
 
 /// The first directory of systemd's `StateDirectory=`.
@@ -63,17 +83,22 @@ pub struct SystemConfig {
     pub state_dir: PathBuf,
     /// The default state directory, if systemd's `STATE_DIRECTORY` overrides it. It may hold state from earlier runs.
     pub previous_state_dir: Option<PathBuf>,
+    /// The errors of the default state directories that could not be searched for earlier state.
+    unreadable_state_dirs: Vec<String>,
 }
 
 impl Default for SystemConfig {
     fn default() -> SystemConfig {
+        let mut unreadable_state_dirs = Vec::new();
+        let (service, default) = (service_state_dir(), default_state_dir(&mut unreadable_state_dirs));
         SystemConfig {
             round_robin: true,
             priority: 0,
             lock_memory: true,
             root_cgroup: RootCgroup::Auto,
-            state_dir: service_state_dir().unwrap_or_else(default_state_dir),
-            previous_state_dir: service_state_dir().map(|_| default_state_dir()),
+            previous_state_dir: service.is_some().then(|| default.clone()),
+            state_dir: service.unwrap_or(default),
+            unreadable_state_dirs,
         }
     }
 }
@@ -123,6 +148,7 @@ impl Default for EvensongSection {
 /// Resolves a relative path against the directory in which the daemon was started, even after it has changed directory.
 pub(super) fn resolve_in_start_dir(path: impl AsRef<Path>) -> PathBuf {
     static START: OnceLock<PathBuf> = OnceLock::new();
+    // If that directory was deleted, the path stays relative, and opening it reports any error.
     START.get_or_init(|| std::env::current_dir().unwrap_or_default()).join(path)
 }
 
@@ -141,6 +167,7 @@ pub fn system(root: &Section) -> SystemConfig {
         },
         state_dir: resolve_in_start_dir(text("state_dir").map_or(defaults.state_dir, PathBuf::from)),
         previous_state_dir: defaults.previous_state_dir.filter(|_| text("state_dir").is_none()),
+        unreadable_state_dirs: defaults.unreadable_state_dirs,
     }
 }
 
@@ -155,15 +182,28 @@ pub fn check_system(root: &Section, system: &SystemConfig, problems: &mut Proble
             problems.warning(&entry.at, "system.priority", "has no effect without sched_rr: no");
         }
     }
-    let Some(entry) = root.last("system", "state_dir").filter(|entry| !entry.value.is_empty()) else { return };
-    let dir = &system.state_dir;
+    check_state_dir(root, system, problems);
+}
+
+fn check_state_dir(root: &Section, system: &SystemConfig, problems: &mut Problems) {
+    let (key, dir) = ("system.state_dir", &system.state_dir);
+    let Some(entry) = root.find(key).filter(|entry| !entry.value.is_empty()) else {
+        for error in &system.unreadable_state_dirs {
+            let text = format!("cannot search for stored ring ids and votes in {error}; using {}", dir.display());
+            problems.add(Severity::Warning, None, key, text).hint("set it to the directory that has this node's state");
+        }
+        return;
+    };
     if Path::new(&entry.value).is_relative() {
-        problems.warning(&entry.at, "system.state_dir", "a relative path depends on the working directory");
+        problems.warning(&entry.at, key, "a relative path depends on the working directory");
     } else if let Some(file) = dir.ancestors().find(|path| path.exists()).filter(|path| !path.is_dir()) {
         let text = format!("{} is not a directory, so no state can be stored", file.display());
-        problems.flaw(&entry.at, "system.state_dir", text);
-    } else if !dir.exists() {
-        problems.info(&entry.at, "system.state_dir", format!("{} does not exist and will be created", dir.display()));
+        problems.flaw(&entry.at, key, text);
+    } else if let Err(error) = dir.metadata() {
+        match is_absent(&error) {
+            true => problems.info(&entry.at, key, format!("{} does not exist and will be created", dir.display())),
+            false => problems.warning(&entry.at, key, format!("cannot use {}: {error}", dir.display())),
+        };
     }
 }
 
@@ -256,7 +296,6 @@ fn explicit(root: &Section, key: &str) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::SystemTime;
 
     #[test]
     fn the_state_directory_is_the_one_that_was_used_last() {
@@ -266,12 +305,26 @@ mod tests {
             let file = std::fs::File::create(dir.join("ringid_1")).expect("a file");
             file.set_modified(SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(second)).expect("a time");
         };
-        assert_eq!(last_used(dirs.clone()), dirs[1]);
+        assert_eq!(last_used(dirs.clone(), &mut Vec::new()), dirs[1]);
         dirs.iter().for_each(|dir| std::fs::create_dir(dir).expect("a directory"));
-        assert_eq!(last_used(dirs.clone()), dirs[0]);
+        assert_eq!(last_used(dirs.clone(), &mut Vec::new()), dirs[0]);
         store(&dirs[1], 1);
-        assert_eq!(last_used(dirs.clone()), dirs[1]);
+        assert_eq!(last_used(dirs.clone(), &mut Vec::new()), dirs[1]);
         store(&dirs[0], 2);
-        assert_eq!(last_used(dirs.clone()), dirs[0]);
+        assert_eq!(last_used(dirs.clone(), &mut Vec::new()), dirs[0]);
+    }
+
+    #[test]
+    fn a_state_directory_that_cannot_be_searched_is_reported() {
+        let root = tempfile::tempdir().expect("a temporary directory");
+        let dirs = ["loop", "missing"].map(|name| root.path().join(name));
+        std::os::unix::fs::symlink(&dirs[0], &dirs[0]).expect("a link");
+        let mut unreadable_state_dirs = Vec::new();
+        let state_dir = last_used(dirs, &mut unreadable_state_dirs);
+        let system = SystemConfig { state_dir, unreadable_state_dirs, ..SystemConfig::default() };
+        let (at, mut problems) = (crate::config::Place { file: root.path().into(), line: 0 }, Problems::default());
+        check_system(&Section::new("", &at), &system, &mut problems);
+        let problems = problems.into_sorted();
+        assert!(matches!(&problems[..], [problem] if problem.text.contains("loop: Too many levels")), "{problems:?}");
     }
 }

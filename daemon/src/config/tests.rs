@@ -1,6 +1,7 @@
 //! Tests each kind of mistake in a configuration file: the message, its line number, and whether the file is accepted.
 //! Most cases put one mistake into the valid file `GOOD`.
 
+mod failures;
 mod forms;
 mod knet;
 mod legacy;

@@ -2,12 +2,18 @@
 //!
 //! That directory is next to the configuration file. Files whose names mark them as backups are ignored. A file in that
 //! directory that has an error is reported and grants nothing, but the daemon still starts, whereas corosync would not.
+//!
+//! If the system fails to read a file or to look up a name, the grants are unknown. A reload then fails, because it
+//! would otherwise revoke them. A starting daemon goes on without that file.
 
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use nix::errno::Errno;
 use nix::unistd::{Group, User};
 
+use super::is_absent;
 use super::parse::{self, quoted, Entry, Section};
 use super::problem::{Place, Problems, Severity};
 use crate::ipc::Access;
@@ -19,32 +25,43 @@ const BACKUP_MARKERS: &[&str] = &[".rpmsave", ".rpmnew", ".rpmorig", ".dpkg-", "
 /// Maximum number of files read from the directory.
 const FILES_MAX: usize = 1000;
 
-/// Reads the `uidgid` sections of the main file. Unlike an error in `uidgid.d`, an error in these sections prevents the
-/// start.
-pub fn sections(root: &Section, problems: &mut Problems) -> Access {
-    let mut access = Access::default();
-    for section in root.all("uidgid") {
-        for entry in &section.entries {
-            grant(&mut access, entry, problems);
-        }
-    }
-    access
+/// Finds the id of a user or group by name.
+type LookUp = fn(&str) -> nix::Result<Option<u32>>;
+
+/// The users and groups of one file.
+#[derive(Default)]
+struct Grants {
+    access: Access,
+    /// Whether a failure of the system has left some of them unknown.
+    is_incomplete: bool,
 }
 
-/// Adds the users and groups from the `uidgid.d` next to the file `config`.
-pub fn directory(config: &Path, access: &mut Access, problems: &mut Problems) {
-    let dir = config.parent().unwrap_or(Path::new(".")).join("uidgid.d");
-    let dir_place = Place { file: Arc::from(dir.as_path()), line: 0 };
-    let list = match std::fs::read_dir(&dir) {
-        Ok(list) => list,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return,
+/// Reads the `uidgid` sections of the main file, and the `uidgid.d` next to it. Unlike an error in that directory, an
+/// error in the sections prevents the start.
+pub fn read(root: &Section, is_reload: bool, problems: &mut Problems) -> Access {
+    let mut grants = Grants::default();
+    for entry in root.all("uidgid").into_iter().flat_map(|section| &section.entries) {
+        grant(&mut grants, entry, problems);
+    }
+    directory(&root.at.file.with_file_name("uidgid.d"), is_reload, &mut grants.access, problems);
+    grants.access
+}
+
+fn directory(dir: &Path, is_reload: bool, access: &mut Access, problems: &mut Problems) {
+    let dir_place = Place { file: Arc::from(dir), line: 0 };
+    let files = match list(dir) {
+        Ok(files) => files,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return,
         Err(error) => {
-            problems.warning(&dir_place, "", format!("cannot read the directory: {error}"));
+            let severity = match is_reload {
+                _ if is_absent(&error) => Severity::Warning,
+                true => Severity::Error,
+                false => Severity::Flaw,
+            };
+            problems.add(severity, Some(&dir_place), "", format!("cannot read the directory: {error}"));
             return;
         }
     };
-    let mut files: Vec<_> = list.flatten().map(|file| file.path()).filter(|path| path.is_file()).collect();
-    files.sort();
     if files.len() > FILES_MAX {
         problems.flaw(&dir_place, "", format!("has {} files; only the first {FILES_MAX} are read", files.len()));
     }
@@ -55,15 +72,27 @@ pub fn directory(config: &Path, access: &mut Access, problems: &mut Problems) {
             continue;
         }
         let mut own = Problems::default();
-        let granted = file(path, &place, &mut own);
+        let grants = file(path, &place, &mut own);
+        if grants.is_incomplete && is_reload {
+            problems.append(own);
+            continue;
+        }
         if own.rejected() {
             problems.warning(&place, "", "the whole file is ignored because of its errors");
         } else {
-            access.users.extend(granted.users);
-            access.groups.extend(granted.groups);
+            access.users.extend(grants.access.users);
+            access.groups.extend(grants.access.groups);
         }
         problems.append_tolerated(own);
     }
+}
+
+/// The sorted paths in a directory, without those that are known not to be regular files.
+fn list(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = std::fs::read_dir(dir)?.map(|file| Ok(file?.path())).collect::<io::Result<Vec<_>>>()?;
+    paths.retain(|path| path.metadata().map_or(true, |data| data.is_file()));
+    paths.sort();
+    Ok(paths)
 }
 
 fn is_backup(path: &Path) -> bool {
@@ -73,16 +102,25 @@ fn is_backup(path: &Path) -> bool {
         || BACKUP_MARKERS.iter().any(|part| name.contains(part))
 }
 
-fn file(path: &Path, place: &Place, problems: &mut Problems) -> Access {
-    let mut access = Access::default();
-    let text = match super::read(path) {
+fn file(path: &Path, place: &Place, problems: &mut Problems) -> Grants {
+    let mut grants = Grants::default();
+    let text = match path.metadata() {
+        Ok(_) => super::read(path),
+        Err(error) if is_absent(&error) => {
+            problems.warning(place, "", "ignored: the link leads to no file");
+            return grants;
+        }
+        // The file is not opened, because it could be a FIFO.
+        Err(error) => Err(format!("cannot read the file: {error}")),
+    };
+    let text = match text {
         Ok(text) => text,
         Err(error) => {
             problems.error(place, "", error);
-            return access;
+            return Grants { is_incomplete: true, ..grants };
         }
     };
-    let Some(text) = super::encoding::normalize(&text, place, problems) else { return access };
+    let Some(text) = super::encoding::normalize(&text, place, problems) else { return grants };
     let tree = parse::parse(&text, &place.file, problems);
     for entry in &tree.root.entries {
         problems.error(&entry.at, &entry.key, "key outside of a uidgid section");
@@ -104,24 +142,34 @@ fn file(path: &Path, place: &Place, problems: &mut Problems) -> Access {
             } else if entry.value.is_empty() {
                 problems.flaw(&entry.at, &section.key_path(&entry.key), "the name or numeric id is missing");
             }
-            grant(&mut access, entry, problems);
+            grant(&mut grants, entry, problems);
         }
     }
-    access
+    grants
 }
 
 /// Adds a user or group. Other keys and empty values are skipped, because earlier checks have reported them.
-fn grant(access: &mut Access, entry: &Entry, problems: &mut Problems) {
+fn grant(grants: &mut Grants, entry: &Entry, problems: &mut Problems) {
     let value = entry.value.as_str();
     // Lookups stop once the list of errors is full, because each can be a query to a directory server.
     if value.is_empty() || problems.is_full(Severity::Error) {
         return;
     }
-    let number = value.parse::<u32>().ok();
-    let (ids, what, id) = match entry.key.as_str() {
-        "uid" => (&mut access.users, "user", number.or_else(|| Some(User::from_name(value).ok()??.uid.as_raw()))),
-        "gid" => (&mut access.groups, "group", number.or_else(|| Some(Group::from_name(value).ok()??.gid.as_raw()))),
+    let (ids, what, look_up): (_, _, LookUp) = match entry.key.as_str() {
+        "uid" => (&mut grants.access.users, "user", |name| Ok(User::from_name(name)?.map(|user| user.uid.as_raw()))),
+        "gid" => (&mut grants.access.groups, "group", |name| Ok(Group::from_name(name)?.map(|it| it.gid.as_raw()))),
         _ => return,
+    };
+    let key = format!("uidgid.{}", entry.key);
+    let id = match value.parse().map_or_else(|_| look_up(value), |number| Ok(Some(number))) {
+        Ok(id) => id,
+        // Some name services report an unknown name with these errors; see getpwnam(3).
+        Err(Errno::ENOENT | Errno::ESRCH) => None,
+        Err(errno) => {
+            grants.is_incomplete = true;
+            let text = format!("cannot look up the {what} {}: {}", quoted(value), io::Error::from(errno));
+            return problems.error(&entry.at, &key, text).hint("check the name service, or use the numeric id");
+        }
     };
     ids.extend(id);
     let (severity, text) = match id {
@@ -130,7 +178,5 @@ fn grant(access: &mut Access, entry: &Entry, problems: &mut Problems) {
         None if value.parse::<i128>().is_ok() => (Severity::Error, format!("{value} is out of range")),
         None => (Severity::Error, format!("unknown {what} {}", quoted(value))),
     };
-    problems
-        .add(severity, Some(&entry.at), &format!("uidgid.{}", entry.key), text)
-        .hint("expected a name or a numeric id up to 4294967294");
+    problems.add(severity, Some(&entry.at), &key, text).hint("expected a name or a numeric id up to 4294967294");
 }

@@ -1,0 +1,72 @@
+//! Tests that a failure of the system is reported as such, and is not taken for a missing file or an unknown name.
+
+use std::os::unix::fs::symlink;
+
+use nix::errno::Errno;
+
+use super::*;
+use crate::sys::refuse::refuse;
+
+/// Runs `work` in a thread in which each of the system `calls` fails.
+fn failing<T: Send>(calls: &[libc::c_long], errno: Errno, work: impl FnOnce() -> T + Send) -> T {
+    let refused = || {
+        calls.iter().for_each(|call| refuse(*call, errno));
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(refused).join().expect("no panic"))
+}
+
+/// The outcomes of a start and of a reload with `GOOD` in the directory `dir`.
+fn start_and_reload(dir: &Path) -> [Outcome; 2] {
+    let before = load_here(GOOD).for_start().expect("a valid file").keys;
+    let (file, host) = (Arc::from(dir.join("t.conf")), Host::fake("a", &[]));
+    [None, Some(&before)].map(|before| load_text(GOOD.as_bytes(), &file, "test", &host, before))
+}
+
+#[test]
+fn a_default_file_that_cannot_be_examined_does_not_select_a_single_node() {
+    let source = failing(&[libc::SYS_statx], Errno::EIO, || Source::locate(None));
+    assert_eq!(source, Source::File(DEFAULT_FILE.into()));
+}
+
+#[test]
+fn an_unreadable_part_of_uidgid_d_fails_a_reload_but_not_a_start() {
+    // Reading the start of `/proc/self/mem` fails even for root.
+    for (link, target, cause) in [
+        ("uidgid.d", "uidgid.d", "cannot read the directory: Too many levels"),
+        ("uidgid.d/app", "app", "cannot read the file: Too many levels"),
+        ("uidgid.d/app", "/proc/self/mem", "cannot read the file: Input/output error"),
+    ] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let link = dir.path().join(link);
+        std::fs::create_dir_all(link.parent().expect("a parent")).expect("a directory");
+        symlink(target, link).expect("a link");
+        let [start, reload] = start_and_reload(dir.path());
+        accepted(&start, &["error", cause]);
+        rejected(&reload, &["error", cause]);
+    }
+}
+
+#[test]
+fn a_broken_link_in_uidgid_d_is_only_reported() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    std::fs::create_dir(dir.path().join("uidgid.d")).expect("a directory");
+    symlink("missing", dir.path().join("uidgid.d/app")).expect("a link");
+    start_and_reload(dir.path()).iter().for_each(|outcome| accepted(outcome, &["app: warning", "no file"]));
+}
+
+#[test]
+fn a_failed_lookup_is_not_an_unknown_user() {
+    let load = || with("logging {", "uidgid {\nuid: no-such-user\n}\nlogging {");
+    let outcome = failing(&[libc::SYS_openat], Errno::EMFILE, load);
+    rejected(&outcome, &["14: error", "cannot look up the user", "Too many open files"]);
+}
+
+#[test]
+fn a_state_directory_that_cannot_be_examined_is_not_called_missing() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let link = dir.path().join("loop");
+    symlink(&link, &link).expect("a link");
+    let outcome = with("logging {", &format!("system {{\nstate_dir: {}\n}}\nlogging {{", link.display()));
+    accepted(&outcome, &["warning: system.state_dir", "Too many levels"]);
+}
