@@ -107,7 +107,8 @@ fn resolve(root: &Section, endpoints: &mut [Endpoint<'_>], host: &Host, problems
     let version = network::ip_version(root);
     for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.is_name()) {
         let Some(addresses) = found.get(endpoint.host) else {
-            endpoint.flaw(problems, "cannot be resolved").hint("add it to /etc/hosts or DNS, or use an IP address");
+            let text = format!("cannot be resolved: {}", found.failure(endpoint.host).unwrap_or_default());
+            endpoint.flaw(problems, &text).hint("add it to /etc/hosts or DNS, or use an IP address");
             continue;
         };
         endpoint.address = version.choose(addresses);

@@ -1,19 +1,18 @@
 //! The facts about the local host that the configuration checks need: its name, its addresses, and name resolution with
 //! a timeout. Tests substitute a fake host.
 
-use std::collections::BTreeMap;
-use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs};
-use std::sync::mpsc;
-use std::time::{Duration, Instant};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::time::Duration;
+
+use nix::errno::Errno;
+
+use super::lookup::{self, LookUp, Lookups};
 
 /// Timeout for a batch of lookups whose results are optional.
 const LOOKUP_MAX: Duration = Duration::from_secs(1);
 /// Timeout for a batch of lookups whose results are required. If the first name server is down, the resolver tries the
 /// next one only after five seconds.
 const REQUIRED_LOOKUP_MAX: Duration = Duration::from_secs(15);
-/// Maximum number of concurrent lookups.
-const THREADS_MAX: usize = 64;
 
 /// The default files of the cluster key in corosync and openais.
 const KEY_FILES: [&str; 2] = [super::crypto::DEFAULT_KEY_FILE, "/etc/ais/authkey"];
@@ -21,29 +20,24 @@ const KEY_FILES: [&str; 2] = [super::crypto::DEFAULT_KEY_FILE, "/etc/ais/authkey
 /// This file contains `1` while the kernel is in FIPS mode.
 const FIPS_FLAG: &str = "/proc/sys/crypto/fips_enabled";
 
-/// Finds the addresses of a name.
-type LookUp = fn(&str) -> io::Result<Vec<IpAddr>>;
-
 /// Facts about a machine.
 #[derive(Clone, Debug)]
 pub struct Host {
     name: String,
     /// Each address with its netmask, in the kernel's order.
     addresses: Vec<(IpAddr, Option<IpAddr>)>,
+    /// The error, if the interfaces could not be listed. `addresses` is then empty.
+    listing_error: Option<Errno>,
     key_files: &'static [&'static str],
-    /// The function that resolves a host name. If this is `None`, every lookup fails.
-    look_up: Option<LookUp>,
+    look_up: LookUp,
     is_verifying: bool,
     is_fips: bool,
-}
-
-fn look_up(name: &str) -> io::Result<Vec<IpAddr>> {
-    Ok((name, 0u16).to_socket_addrs()?.map(|address| address.ip()).collect())
 }
 
 impl Host {
     /// The local host.
     pub fn this() -> Host {
+        // This call fails only for a buffer that is too small, and nix passes one of the maximum size.
         let name = nix::unistd::gethostname().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         let addresses = nix::ifaddrs::getifaddrs().map(|list| {
             let address = |storage: nix::sys::socket::SockaddrStorage| {
@@ -55,10 +49,12 @@ impl Host {
         });
         Host {
             name,
+            listing_error: addresses.as_ref().err().copied(),
             addresses: addresses.unwrap_or_default(),
             key_files: &KEY_FILES,
-            look_up: Some(look_up),
+            look_up: lookup::system,
             is_verifying: false,
+            // A kernel without FIPS support has no such file. Any other error costs only a warning.
             is_fips: std::fs::read(FIPS_FLAG).is_ok_and(|flag| flag.starts_with(b"1")),
         }
     }
@@ -69,8 +65,9 @@ impl Host {
         Host {
             name: name.to_owned(),
             addresses: addresses.iter().map(|address| (*address, Some([255, 255, 255, 0].into()))).collect(),
+            listing_error: None,
             key_files: &[],
-            look_up: None,
+            look_up: |_| Err(std::io::ErrorKind::NotFound.into()),
             is_verifying: false,
             is_fips: false,
         }
@@ -79,7 +76,7 @@ impl Host {
     /// Gives a fake host a resolver.
     #[cfg(test)]
     pub fn with_names(self, look_up: LookUp) -> Host {
-        Host { look_up: Some(look_up), ..self }
+        Host { look_up, ..self }
     }
 
     /// Enables the extra checks of `evensongd -t`, which reports the unresolved names and missing addresses that a
@@ -139,6 +136,9 @@ impl Host {
 
     /// The host's addresses, formatted for a message.
     pub fn address_list(&self) -> String {
+        if let Some(errno) = self.listing_error {
+            return format!("no known address (cannot list the interfaces: {})", std::io::Error::from(errno));
+        }
         let mut list: Vec<String> = self.addresses.iter().map(|(address, _)| address.to_string()).collect();
         list.sort();
         list.dedup();
@@ -148,54 +148,15 @@ impl Host {
         list.join(", ")
     }
 
-    /// Resolves names concurrently. Names that do not resolve within `LOOKUP_MAX` are missing from the result.
-    pub fn resolve(&self, names: &[String]) -> BTreeMap<String, Vec<IpAddr>> {
-        self.resolve_within(LOOKUP_MAX, names, |_| false)
+    /// Resolves names concurrently, and waits at most `LOOKUP_MAX`.
+    pub fn resolve(&self, names: &[String]) -> Lookups {
+        Lookups::run(self.look_up, names, LOOKUP_MAX, |_| false)
     }
 
     /// Like `resolve`, but with a longer timeout, for results that the caller cannot do without. Returns early once
     /// `enough` accepts the results so far.
-    pub fn resolve_needed(
-        &self,
-        names: &[String],
-        enough: impl Fn(&BTreeMap<String, Vec<IpAddr>>) -> bool,
-    ) -> BTreeMap<String, Vec<IpAddr>> {
-        self.resolve_within(REQUIRED_LOOKUP_MAX, names, enough)
-    }
-
-    fn resolve_within(
-        &self,
-        timeout: Duration,
-        names: &[String],
-        enough: impl Fn(&BTreeMap<String, Vec<IpAddr>>) -> bool,
-    ) -> BTreeMap<String, Vec<IpAddr>> {
-        let mut found = BTreeMap::new();
-        let Some(look_up) = self.look_up.filter(|_| !names.is_empty()) else { return found };
-        let (sender, receiver) = mpsc::channel();
-        for first in 0..names.len().min(THREADS_MAX) {
-            let batch: Vec<String> = names[first..].iter().step_by(THREADS_MAX).cloned().collect();
-            let sender = sender.clone();
-            // A lookup cannot be cancelled. If the receiver has stopped waiting, the thread ends after its current
-            // lookup.
-            let started = std::thread::Builder::new()
-                .name("lookup".to_owned())
-                .spawn(move || batch.iter().all(|name| sender.send((name.clone(), look_up(name).ok())).is_ok()));
-            if started.is_err() {
-                break;
-            }
-        }
-        drop(sender);
-        let deadline = Instant::now() + timeout;
-        while !enough(&found) {
-            let Ok((name, addresses)) = receiver.recv_timeout(deadline.saturating_duration_since(Instant::now()))
-            else {
-                break;
-            };
-            if let Some(addresses) = addresses {
-                found.insert(name, addresses);
-            }
-        }
-        found
+    pub fn resolve_needed(&self, names: &[String], enough: impl Fn(&Lookups) -> bool) -> Lookups {
+        Lookups::run(self.look_up, names, REQUIRED_LOOKUP_MAX, enough)
     }
 }
 
@@ -219,6 +180,6 @@ mod tests {
         let host = Host::fake("a", &[]);
         assert!(host.has(IpAddr::V4(Ipv4Addr::LOCALHOST)));
         assert!(!host.has(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2))));
-        assert!(Host::this().resolve(&[]).is_empty());
+        assert_eq!(Host::this().resolve(&[]).addresses().count(), 0);
     }
 }

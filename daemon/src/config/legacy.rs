@@ -11,6 +11,7 @@ use evensong_proto::Value;
 
 use super::check::is_address;
 use super::host::Host;
+use super::lookup::Lookups;
 use super::map::Keys;
 use super::nodes::Node;
 use super::parse::{quoted, Entry, Section};
@@ -139,9 +140,10 @@ fn bind_candidates(root: &Section, host: &Host, problems: &mut Problems) -> Opti
         problems.error(&totem::place(root), key, "missing: without a nodelist it selects the local address");
         return None;
     };
-    let Some(network) = resolve(root, &[entry], host, |_| true)[0] else {
+    let (addresses, lookups) = resolve(root, &[entry], host, |_| true);
+    let Some(network) = addresses[0] else {
         let text = format!("expected a network address or a local address, not {}", quoted(&entry.value));
-        problems.error(&entry.at, key, text);
+        problems.error(&entry.at, key, text).hint(lookups.failures().unwrap_or_default());
         return None;
     };
     let candidates = host.addresses_on(network);
@@ -153,17 +155,23 @@ fn bind_candidates(root: &Section, host: &Host, problems: &mut Problems) -> Opti
     Some(candidates)
 }
 
-/// The address of each entry, if known. Name lookups end as soon as `wanted` accepts an address, so other names may
-/// stay unresolved.
-fn resolve(root: &Section, entries: &[&Entry], host: &Host, wanted: impl Fn(&IpAddr) -> bool) -> Vec<Option<IpAddr>> {
+/// The address of each entry, if known, and the name lookups. Those end as soon as `wanted` accepts an address, so
+/// other names may stay unresolved.
+fn resolve(
+    root: &Section,
+    entries: &[&Entry],
+    host: &Host,
+    wanted: impl Fn(&IpAddr) -> bool,
+) -> (Vec<Option<IpAddr>>, Lookups) {
     let literal = |entry: &Entry| entry.value.parse::<IpAddr>().ok();
     let has_wanted_literal = entries.iter().filter_map(|entry| literal(entry)).any(|address| wanted(&address));
     let names =
         entries.iter().filter(|entry| !has_wanted_literal && literal(entry).is_none() && is_address(&entry.value));
     let names: Vec<String> = names.map(|entry| entry.value.clone()).collect();
-    let found = host.resolve_needed(&names, |found| found.values().flatten().any(&wanted));
+    let found = host.resolve_needed(&names, |found| found.addresses().any(&wanted));
     let version = network::ip_version(root);
-    entries.iter().map(|entry| literal(entry).or_else(|| version.choose(found.get(&entry.value)?))).collect()
+    let addresses = entries.iter().map(|entry| literal(entry).or_else(|| version.choose(found.get(&entry.value)?)));
+    (addresses.collect(), found)
 }
 
 /// The index and address of the local host in the member list.
@@ -174,12 +182,13 @@ fn local_member(
     host: &Host,
     problems: &mut Problems,
 ) -> Option<(usize, IpAddr)> {
-    let addresses = resolve(root, members, host, |address| candidates.contains(address));
+    let (addresses, lookups) = resolve(root, members, host, |address| candidates.contains(address));
     let found =
         candidates.iter().find_map(|own| Some((addresses.iter().position(|member| *member == Some(*own))?, *own)));
     if found.is_none() {
         let text = format!("no member has the local address {}", candidates[0]);
-        problems.error(&members[0].at, "totem.interface.member", text).hint("list every node, including this one");
+        let hint = lookups.failures().unwrap_or_else(|| "list every node, including this one".to_owned());
+        problems.error(&members[0].at, "totem.interface.member", text).hint(hint);
     }
     found
 }

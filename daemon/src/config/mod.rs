@@ -22,6 +22,7 @@ mod knet;
 mod legacy;
 mod links;
 mod logging;
+mod lookup;
 mod map;
 mod network;
 mod nodes;

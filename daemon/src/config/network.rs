@@ -26,7 +26,11 @@ pub fn derive_ids(nodes: &mut [Node], clear_high_bit: bool, host: &Host, problem
         match literal.as_ref().or_else(|| found.get(&name)).and_then(|addresses| IpVersion::V4.choose(addresses)) {
             Some(IpAddr::V4(address)) => node.id = Some((id_of(address, clear_high_bit), at)),
             _ => {
-                let text = format!("{} has no nodeid, and {name} has no IPv4 address to derive one from", node.label());
+                let cause = match found.failure(&name) {
+                    Some(reason) => format!("cannot be resolved to derive one: {reason}"),
+                    None => "has no IPv4 address to derive one from".to_owned(),
+                };
+                let text = format!("{} has no nodeid, and {name} {cause}", node.label());
                 problems.error(&node.at, "nodelist.node.nodeid", text).hint("set nodeid");
             }
         }

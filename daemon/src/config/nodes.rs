@@ -225,23 +225,20 @@ fn local(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usize> 
         nodes.iter().flat_map(texts).chain(nodes.iter().filter_map(|n| n.name.clone())).collect();
     names.retain(|name| name.parse::<IpAddr>().is_err() && is_address(name));
     names.dedup();
-    let resolved = host.resolve_needed(&names, |found| found.values().flatten().any(|address| host.has(*address)));
+    let resolved = host.resolve_needed(&names, |found| found.addresses().any(|address| host.has(*address)));
     let by_lookup = |node: &Node| {
         let own = node.name.iter().chain(node.addresses.iter().flatten().map(|(text, _)| text));
         own.flat_map(|name| resolved.get(name)).flatten().any(|address| host.has(*address))
     };
     let found = nodes.iter().position(by_lookup);
     if found.is_none() {
-        let unknown = names.iter().filter(|name| !resolved.contains_key(*name)).cloned().collect::<Vec<_>>();
         let problem = problems.add(
             Severity::Error,
             nodes.first().map(|node| &node.at),
             "nodelist",
             format!("no node matches this host, which has name {} and addresses {}", host.name(), host.address_list()),
         );
-        if !unknown.is_empty() {
-            problem.hint(format!("cannot resolve {}", unknown.join(", ")));
-        }
+        problem.hint(resolved.failures().unwrap_or_default());
     }
     found
 }

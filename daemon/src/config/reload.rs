@@ -195,26 +195,54 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
         for link in 0..LINKS_MAX {
             let Some((new, line)) = &node.addresses[link] else { continue };
             let Some(old) = before.get(&format!("{old}.ring{link}_addr")).and_then(Value::as_text) else { continue };
-            if old != new && !is_same_host(old, new, host) {
-                let text = format!("a reload cannot change the address of {} from {old} to {new}", node.label());
-                problems.error(line, &format!("nodelist.node.ring{link}_addr"), text).hint(hint);
+            if old == new {
+                continue;
+            }
+            let key = format!("nodelist.node.ring{link}_addr");
+            let change = format!("the address of {} from {old} to {new}", node.label());
+            match compare_hosts(old, new, host) {
+                Hosts::Same => {}
+                Hosts::OldUnknown(reason) => {
+                    let text = format!("changing {change} without checking that both are one host: {reason}");
+                    problems.warning(line, &key, text);
+                }
+                Hosts::NewUnknown(reason) => {
+                    problems.error(line, &key, format!("cannot check the change of {change}: {reason}"));
+                }
+                Hosts::Different => problems.error(line, &key, format!("a reload cannot change {change}")).hint(hint),
             }
         }
     }
 }
 
-/// Whether two names or addresses resolve to a common address. Also returns true if the old name does not resolve, so
-/// such a name may be replaced by anything. The address that the link uses is not compared. Neither name need resolve
-/// to it any more, because the transport keeps a working link's address even if its name has moved to another.
-fn is_same_host(old: &str, new: &str, host: &Host) -> bool {
-    let names: Vec<String> = [old, new].map(str::to_owned).into();
-    let found = host.resolve(&names);
-    let addresses = |name: &str| {
-        let literal = name.parse::<IpAddr>().ok();
-        literal.map_or_else(|| found.get(name).cloned().unwrap_or_default(), |address| vec![address])
+/// How the old and the new name or address of a node relate.
+enum Hosts {
+    /// They resolve to a common address.
+    Same,
+    Different,
+    /// The old name does not resolve, for this reason. It may be replaced by anything, so that an operator can repair
+    /// the file.
+    OldUnknown(String),
+    /// Only the new name does not resolve.
+    NewUnknown(String),
+}
+
+/// Compares two names or addresses. The address that the link uses is not compared. Neither name need resolve to it any
+/// more, because the transport keeps a working link's address even if its name has moved to another.
+fn compare_hosts(old: &str, new: &str, host: &Host) -> Hosts {
+    let names = [old, new].into_iter().filter(|name| name.parse::<IpAddr>().is_err());
+    let found = host.resolve(&Vec::from_iter(names.map(str::to_owned)));
+    let addresses = |name: &str| match (name.parse::<IpAddr>(), found.get(name)) {
+        (Ok(address), _) => Ok(vec![address]),
+        (_, Some(addresses)) => Ok(addresses.clone()),
+        (_, None) => Err(format!("cannot resolve {name}: {}", found.failure(name).unwrap_or_default())),
     };
-    let (old, new) = (addresses(old), addresses(new));
-    old.is_empty() || old.iter().any(|address| new.contains(address))
+    match (addresses(old), addresses(new)) {
+        (Err(reason), _) => Hosts::OldUnknown(reason),
+        (_, Err(reason)) => Hosts::NewUnknown(reason),
+        (Ok(old), Ok(new)) if old.iter().any(|address| new.contains(address)) => Hosts::Same,
+        _ => Hosts::Different,
+    }
 }
 
 #[cfg(test)]

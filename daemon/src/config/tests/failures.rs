@@ -70,3 +70,38 @@ fn a_state_directory_that_cannot_be_examined_is_not_called_missing() {
     let outcome = with("logging {", &format!("system {{\nstate_dir: {}\n}}\nlogging {{", link.display()));
     accepted(&outcome, &["warning: system.state_dir", "Too many levels"]);
 }
+
+#[test]
+fn a_failed_name_lookup_is_reported_with_its_cause() {
+    let host = Host::fake("a", &[]).with_names(|_| Err(std::io::Error::other("the server is down")));
+    let load = |text: &str, host: &Host, before| load_text(text.as_bytes(), &Path::new("t").into(), "", host, before);
+    let (literal, named) = (two(), two().replace("127.0.0.2", "b.test"));
+    let cause = &["b.test", "the server is down"];
+    accepted(&load(&named, &host.clone().verifying(), None), cause);
+    rejected(&load(&named.replace("nodeid: 2", ""), &host, None), cause);
+    rejected(&load(&named.replace("name: a", "name: z").replace("127.0.0.1", "10.0.0.1"), &host, None), cause);
+    let legacy = "totem {\nversion: 2\ntransport: udpu\ninterface {\nbindnetaddr: 127.0.0.1\n\
+                  member {\nmemberaddr: b.test\n}\n}\n}\n";
+    rejected(&load(legacy, &host, None), cause);
+    rejected(&load(&legacy.replace("127.0.0.1", "b.test"), &host, None), cause);
+    let before = [&literal, &named].map(|text| load(text, &host, None).for_start().expect("a valid file").keys);
+    rejected(&load(&named, &host, Some(&before[0])), cause);
+    accepted(&load(&literal, &host, Some(&before[1])), cause);
+}
+
+#[test]
+fn a_lookup_that_gets_no_thread_says_so() {
+    let host = Host::fake("a", &[]).with_names(|_| Ok(vec![[127, 0, 0, 2].into()])).verifying();
+    let text = two().replace("127.0.0.2", "b.test");
+    let load = || load_text(text.as_bytes(), &Path::new("t").into(), "", &host, None);
+    let outcome = failing(&[libc::SYS_clone, libc::SYS_clone3], Errno::EAGAIN, load);
+    accepted(&outcome, &["b.test cannot be resolved", "cannot start a thread"]);
+}
+
+#[test]
+fn a_failed_listing_of_the_interfaces_is_not_a_host_without_addresses() {
+    let host = failing(&[libc::SYS_socket], Errno::EMFILE, Host::this);
+    let text = GOOD.replace("        name: a\n", "").replace("127.0.0.1", "192.0.2.1");
+    let outcome = load_text(text.as_bytes(), &Path::new("t").into(), "", &host, None);
+    rejected(&outcome, &["no node matches", "cannot list the interfaces: Too many open files"]);
+}
