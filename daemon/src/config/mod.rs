@@ -300,6 +300,7 @@ pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before
     }
     if let Some(before) = before {
         reload::keep_fixed(&mut tree.root, before, &mut problems);
+        reload::check_quorum(&tree.root, before, &mut problems);
     }
     build(&tree, &text, ident, host, before, problems)
 }

@@ -51,6 +51,17 @@ const FIXED: [(&str, &[&str]); 4] = [
         ],
     ),
 ];
+/// The keys of `quorum` that the votequorum service reads only at the start. As in corosync, cmap shows their new
+/// values.
+const READ_AT_START: [&str; 7] = [
+    "wait_for_all",
+    "last_man_standing",
+    "last_man_standing_window",
+    "auto_tie_breaker",
+    "auto_tie_breaker_node",
+    "allow_downscale",
+    "expected_votes_tracking",
+];
 /// The keys of link 0 that only a restart can change with udp and udpu.
 const FIXED_LINK: [&str; 4] = ["broadcast", "mcastaddr", "mcastport", "ttl"];
 
@@ -82,6 +93,17 @@ pub fn keep_fixed(root: &mut Section, before: &Keys, problems: &mut Problems) {
             if effective(old) != effective(new) {
                 keep(root, "totem.interface", entry, &path, before, problems);
             }
+        }
+    }
+}
+
+/// Warns about each changed key that the votequorum service will not read before a restart.
+pub fn check_quorum(root: &Section, before: &Keys, problems: &mut Problems) {
+    for key in READ_AT_START {
+        let (entry, path) = (root.last("quorum", key), format!("quorum.{key}"));
+        if entry.and_then(|entry| value("quorum", entry)).as_ref() != before.get(&path) {
+            let at = entry.map_or(&root.at, |entry| &entry.at);
+            problems.warning(at, &path, "a change takes effect only after a restart").concern(Concern::NotApplied);
         }
     }
 }
@@ -286,6 +308,16 @@ mod tests {
         let (outcome, messages) = change("cluster_name: lab\n", "");
         assert!(messages[0].contains("remains \"lab\""), "{messages:?}");
         assert_eq!(outcome.config.expect("a valid file").node.cluster_name, "lab");
+    }
+
+    #[test]
+    fn a_quorum_option_that_needs_a_restart_is_reported_as_not_applied() {
+        let file = |lines: &str| format!("{FILE}quorum {{\nprovider: corosync_votequorum\n{lines}\n}}\n");
+        let before = load(&file("auto_tie_breaker: 1\nallow_downscale: 1"), None).config.expect("a valid file").keys;
+        let outcome = load(&file("wait_for_all: 1\nallow_downscale: 1\nexpected_votes: 2"), Some(&before));
+        let notes = outcome.config.expect("a valid file").notes;
+        let not_applied = notes.iter().filter(|note| note.concern == Some(Concern::NotApplied)).map(|note| &note.key);
+        assert_eq!(Vec::from_iter(not_applied), ["quorum.wait_for_all", "quorum.auto_tie_breaker"]);
     }
 
     /// A reload keeps the sockets open on their old port. If removing the line made a node switch to the default port,
