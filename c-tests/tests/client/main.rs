@@ -3,6 +3,7 @@
 //! The tests run the programs of `c/client` on evensong. Each program's header describes what it checks.
 
 mod dispatch;
+mod refused;
 
 use std::time::Duration;
 

@@ -184,7 +184,8 @@ extern "C-unwind" {
     fn poll(fds: *mut libc::pollfd, nfds: libc::nfds_t, timeout: c_int) -> c_int;
 }
 
-/// Waits until the descriptor is readable or a signal arrives. A cancellation point.
+/// Waits until the descriptor is readable or a signal arrives. If `poll` fails, it pauses instead, so that the caller
+/// checks for events periodically. A cancellation point.
 pub fn wait(fd: RawFd) {
     let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
     // Link-time optimization may merge this declaration with one that cannot unwind. `black_box` keeps the call
@@ -192,5 +193,14 @@ pub fn wait(fd: RawFd) {
     let poll =
         std::hint::black_box(poll as unsafe extern "C-unwind" fn(*mut libc::pollfd, libc::nfds_t, c_int) -> c_int);
     // SAFETY: one entry on our stack.
-    unsafe { poll(&raw mut entry, 1, -1) };
+    if unsafe { poll(&raw mut entry, 1, -1) } < 0 && !is_interrupted() {
+        evensong_connection::pause(evensong_connection::RETRY_PAUSE);
+    }
+}
+
+/// Whether a signal has ended the last system call. This is a separate frame, because that of `wait` must have no
+/// destructor.
+#[inline(never)]
+fn is_interrupted() -> bool {
+    std::io::Error::last_os_error().kind() == std::io::ErrorKind::Interrupted
 }

@@ -12,9 +12,6 @@ use crate::activity::Activity;
 use crate::fork::Creator;
 use crate::sys;
 
-/// The pause before the daemon is woken again, after the kernel had no memory for the wake-up.
-const WAKEUP_RETRY: Duration = Duration::from_millis(1);
-
 /// What the sending, calling and dispatching parts of a connection have in common.
 pub struct Channel {
     socket: sys::Socket,
@@ -105,7 +102,7 @@ impl Channel {
         // move to another one.
         self.control().client_cpu().store(sys::cpu() + 1, Ordering::Relaxed);
         let mut deadline: Option<Deadline> = None;
-        while let Err(error) = sys::send_byte(self.fd(), b'.') {
+        while let Err(error) = sys::send(self.fd(), b".") {
             if error.kind() == ErrorKind::WouldBlock {
                 // The socket is full, so the daemon has bytes to read.
                 return;
@@ -114,14 +111,14 @@ impl Channel {
             if !sys::is_transient(&error) || is_late || !self.check_alive() {
                 return self.shut_down();
             }
-            sys::pause(WAKEUP_RETRY);
+            sys::pause(sys::RETRY_PAUSE);
         }
     }
 
     /// Ends the connection and wakes the threads that poll it.
     pub fn shut_down(&self) {
         self.set_disconnected();
-        // This fails only if the daemon has closed the socket first.
+        // On a connected Unix socket, this fails only if the client has already closed the descriptor.
         let _ = nix::sys::socket::shutdown(self.fd(), nix::sys::socket::Shutdown::Both);
     }
 }

@@ -70,7 +70,7 @@ impl EventQueue {
     #[inline]
     pub fn resume(&mut self, channel: &Channel) {
         // Another process may have dispatched after a fork. It has published all that it read, so continue from the
-        // shared head.
+        // shared head. An invalid one is ignored, and is overwritten when this process publishes its own.
         let head = channel.control().event_head().load(Ordering::Relaxed);
         if head != self.published && self.consumer.follow(head).is_ok() {
             self.published = head;
@@ -282,8 +282,9 @@ fn block_of(channel: &Channel, record: &Record) -> Option<Block> {
     (at.checked_add(len)? <= channel.memory.zero_copy().size()).then_some(Block { at, len })
 }
 
+/// Ends the connection. That wakes the client's other threads, and makes the daemon remove it from its groups.
 #[cold]
 fn corrupt(channel: &Channel) -> Status {
-    channel.set_disconnected();
+    channel.shut_down();
     Status::Library
 }

@@ -59,4 +59,4 @@ pub use fork::lock_with_timeout;
 pub use mutex::{CheckedGuard, CheckedMutex};
 pub use receiver::Receiver;
 pub use session::Session;
-pub use sys::secure_env;
+pub use sys::{pause, secure_env, RETRY_PAUSE};

@@ -143,7 +143,9 @@ fn take_bytes(channel: &Channel, head: u32) -> Option<u32> {
 fn receive(channel: &Channel, most: u32, flags: libc::c_int) -> u32 {
     match sys::receive(channel.fd(), &mut [0; BYTES_MAX as usize][..most.min(BYTES_MAX) as usize], flags) {
         Ok(count @ 1..) => return count as u32,
-        Err(error) if error.kind() == ErrorKind::WouldBlock || sys::is_transient(&error) => {}
+        Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+        // The socket may stay readable, so the caller's poll would not wait.
+        Err(error) if sys::is_transient(&error) => sys::pause(sys::RETRY_PAUSE),
         Ok(0) | Err(_) => channel.set_disconnected(),
     }
     0

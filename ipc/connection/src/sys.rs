@@ -12,6 +12,9 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 
+/// The pause before a system call is repeated that has failed without waiting.
+pub const RETRY_PAUSE: Duration = Duration::from_millis(2);
+
 /// A non-zero number that identifies a running thread within its process. Cheap, and safe in signal handlers.
 #[inline]
 pub fn thread_id() -> usize {
@@ -56,12 +59,11 @@ fn check(result: libc::c_long) -> io::Result<usize> {
     Ok(result as usize)
 }
 
-/// Sends one byte without blocking and without SIGPIPE.
-pub fn send_byte(fd: RawFd, byte: u8) -> io::Result<()> {
+/// Sends a few bytes without blocking and without SIGPIPE.
+pub fn send(fd: RawFd, bytes: &[u8]) -> io::Result<usize> {
     let flags = libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL;
-    // SAFETY: one byte on the stack is read.
-    check(unsafe { libc::syscall(libc::SYS_sendto, fd, &raw const byte, 1usize, flags, 0usize, 0usize) })?;
-    Ok(())
+    // SAFETY: the call reads only `bytes`.
+    check(unsafe { libc::syscall(libc::SYS_sendto, fd, bytes.as_ptr(), bytes.len(), flags, 0usize, 0usize) })
 }
 
 /// Receives without blocking, with these further `flags`. `Ok(0)` is the end of the stream.
@@ -76,10 +78,9 @@ pub fn is_transient(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EINTR | libc::ENOBUFS | libc::ENOMEM))
 }
 
-/// Sleeps until `duration` has passed or a signal arrives.
+/// Sleeps until `duration` has passed or a signal arrives. It works where `poll` fails, and in a signal handler.
 pub fn pause(duration: Duration) {
-    // poll ignores a negative descriptor.
-    poll_in(-1, duration);
+    evensong_shm::futex_wait(&AtomicU32::new(0), 0, duration);
 }
 
 /// Whether the process locks its new mappings into memory, as after `mlockall(MCL_FUTURE)`.
@@ -99,20 +100,37 @@ pub fn locks_memory() -> bool {
     }
 }
 
-/// Waits until the socket is readable or hung up; returns the poll events (0 after the timeout, a signal or an error).
+/// Waits until the socket is readable or hung up, and returns the poll events. The result is 0 after the timeout, and
+/// may be 0 earlier, as after a signal.
 pub fn poll_in(fd: RawFd, timeout: Duration) -> i16 {
     let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
-    let mut timeout = libc::timespec {
+    let mut left = libc::timespec {
         tv_sec: timeout.as_secs().min(i32::MAX as u64) as libc::time_t,
         tv_nsec: timeout.subsec_nanos() as libc::c_long,
     };
     // SAFETY: the entry and the timeout are on the stack. Unlike libc's wrapper, the system call writes to both.
-    let result = unsafe { libc::syscall(libc::SYS_ppoll, &raw mut entry, 1usize, &raw mut timeout, 0usize, 0usize) };
-    if result > 0 {
-        entry.revents
-    } else {
-        0
+    match check(unsafe { libc::syscall(libc::SYS_ppoll, &raw mut entry, 1usize, &raw mut left, 0usize, 0usize) }) {
+        Ok(_) => entry.revents,
+        Err(error) if error.kind() == io::ErrorKind::Interrupted => 0,
+        Err(_) => probe(fd, timeout),
     }
+}
+
+/// Stands in for a failed poll, so that the caller neither spins nor misses the end of the connection. A poll fails
+/// every time in a process that has lowered its limit of open files to 0, as some sandboxes do.
+#[cold]
+fn probe(fd: RawFd, timeout: Duration) -> i16 {
+    // An empty send reaches no peer, but detects a hangup even behind unread bytes.
+    if send(fd, &[]).is_err_and(|error| !is_transient(&error) && error.kind() != io::ErrorKind::WouldBlock) {
+        return libc::POLLIN | libc::POLLHUP;
+    }
+    if receive(fd, &mut [0], libc::MSG_PEEK).is_ok() {
+        return libc::POLLIN;
+    }
+    if !timeout.is_zero() {
+        pause(timeout.min(RETRY_PAUSE));
+    }
+    0
 }
 
 /// Whether the other end of the socket is gone.

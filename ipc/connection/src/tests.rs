@@ -1,7 +1,7 @@
 //! Tests against a mock of the daemon's end: event lifetimes, ownership of zero-copy blocks, and invalid records.
 
 use std::io::{IoSlice, Write};
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::Ordering;
 
@@ -140,6 +140,7 @@ fn a_block_outside_the_zero_copy_area_ends_the_connection() {
         daemon.push(header, &body);
         assert_eq!(Dispatch::new(&connection, Mode::All).next_event::<Event>(), Err(Status::Library));
         assert!(connection.is_disconnected());
+        assert!(crate::sys::hung_up(daemon.socket.as_raw_fd()));
     }
 }
 

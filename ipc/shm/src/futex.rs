@@ -1,4 +1,8 @@
 //! Sleeping on a word of shared memory, across processes.
+//!
+//! The results of the calls are ignored. A wait on a valid word fails only for a changed value, a signal or the
+//! timeout, and its caller checks its condition in each case. Every wait has a timeout, so even a failed wake-up would
+//! only delay the sleeper.
 
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;

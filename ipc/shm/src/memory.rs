@@ -94,7 +94,7 @@ impl Memory {
         fcntl(fd.as_raw_fd(), FcntlArg::F_ADD_SEALS(seals))?;
         let memory = Memory::map(fd.as_fd(), layout)?;
         // The other nodes wait for a crashed daemon until its core dump is written, so exclude the clients' memory from
-        // the dump.
+        // the dump. If the advice fails, only the dump is larger.
         // SAFETY: the range was just mapped, and the advice changes no contents.
         unsafe { libc::madvise(memory.base.as_ptr().cast(), memory.size, libc::MADV_DONTDUMP) };
         let words = [

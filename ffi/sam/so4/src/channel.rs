@@ -6,9 +6,10 @@
 
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 
+use evensong_connection::{pause, RETRY_PAUSE};
 use evensong_proto::Status;
 use nix::errno::Errno;
-use nix::sys::socket::{recv, send, socketpair, AddressFamily, MsgFlags, SockFlag, SockType};
+use nix::sys::socket::{recv, send, shutdown, socketpair, AddressFamily, MsgFlags, Shutdown, SockFlag, SockType};
 
 /// The maximum payload of one packet, in bytes. A packet is a small allocation, so the supervisor can receive it even
 /// if `malloc` fails.
@@ -53,11 +54,17 @@ pub fn send_bare(fd: RawFd, kind: Message) -> Result<(), Status> {
 }
 
 fn transmit(fd: RawFd, packet: &[u8]) -> Result<(), Status> {
+    retry(|| send(fd, packet, MsgFlags::MSG_NOSIGNAL)).map(drop).map_err(|_| Status::Library)
+}
+
+/// Repeats a socket call after a signal or a lack of kernel memory. A lost packet would leave the other process waiting
+/// for the rest of the exchange.
+fn retry(mut call: impl FnMut() -> nix::Result<usize>) -> nix::Result<usize> {
     loop {
-        match send(fd, packet, MsgFlags::MSG_NOSIGNAL) {
-            Ok(_) => return Ok(()),
+        match call() {
             Err(Errno::EINTR) => {}
-            Err(_) => return Err(Status::Library),
+            Err(Errno::ENOBUFS | Errno::ENOMEM) => pause(RETRY_PAUSE),
+            other => return other,
         }
     }
 }
@@ -77,10 +84,13 @@ pub fn receive_reply(fd: RawFd) -> Result<(), Status> {
     }
 }
 
-/// Sends the supervisor's reply. An error is ignored, because it means that the child is gone.
+/// Sends the supervisor's reply. If that fails, it ends the connection, so that a waiting child gets an error.
 pub fn send_reply(channel: &OwnedFd, result: Result<(), Status>) {
     let code = result.map_or_else(|error| error, |()| Status::Ok).code();
-    let _gone = transmit(channel.as_raw_fd(), &code.to_ne_bytes());
+    if transmit(channel.as_raw_fd(), &code.to_ne_bytes()).is_err() {
+        // A shutdown of a connected Unix socket cannot fail.
+        let _done = shutdown(channel.as_raw_fd(), Shutdown::Write);
+    }
 }
 
 /// The result of a non-blocking receive in the supervisor.
@@ -118,12 +128,7 @@ pub fn try_receive(channel: &OwnedFd) -> Received {
 }
 
 fn receive(fd: RawFd, into: &mut [u8], flags: MsgFlags) -> Result<usize, Errno> {
-    loop {
-        match recv(fd, into, flags) {
-            Err(Errno::EINTR) => {}
-            other => return other,
-        }
-    }
+    retry(|| recv(fd, into, flags))
 }
 
 #[cfg(test)]

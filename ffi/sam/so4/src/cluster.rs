@@ -131,7 +131,7 @@ impl Cluster {
         }
     }
 
-    /// Deletes the child's keys from cmap.
+    /// Deletes the child's keys from cmap. After an error they stay in the state `stopped`, which causes no recovery.
     pub fn delete_cmap_keys(&self) {
         let prefix = self.prefix.clone();
         let Ok(Some(ControlAnswer::Cmap(Answer::Iteration { iteration }))) =

@@ -7,10 +7,11 @@
 use std::os::fd::{AsFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::time::{Duration, Instant};
 
+use evensong_connection::{pause, RETRY_PAUSE};
 use evensong_proto::Status;
 use nix::errno::Errno;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
-use nix::sys::wait::{waitpid, WaitStatus};
+use nix::sys::wait::{waitid, waitpid, Id, WaitPidFlag, WaitStatus};
 use nix::unistd::{fork, ForkResult, Pid};
 
 use crate::channel::{self, Message, Received};
@@ -76,7 +77,8 @@ fn exit_supervisor(end: End, status: i32) -> ! {
         if end == End::Clean {
             state.cluster.delete_cmap_keys();
         } else {
-            // Ignore an error: if the daemon is gone, no client could read the state anyway.
+            // After an error, the state stays `running` without heartbeats, which the daemon also treats as a failure.
+            // If the daemon is gone, no client could read the state anyway.
             let _ignored = state.cluster.state(child::FAILED);
         }
     }
@@ -172,9 +174,15 @@ impl Supervisor {
         // Round up, or poll would repeatedly return just before the deadline.
         let ms = at_most.map(|wait| wait.as_millis() + 1);
         let timeout = ms.map_or(PollTimeout::NONE, |ms| PollTimeout::try_from(ms).unwrap_or(PollTimeout::MAX));
-        // Ignore EINTR: the callers check their conditions and wait again.
-        let _count = poll(&mut fds, timeout);
-        quorum.is_some() && fds[0].any() == Some(true)
+        match poll(&mut fds, timeout) {
+            // After a signal, the callers check their conditions and wait again.
+            Ok(_) | Err(Errno::EINTR) => quorum.is_some() && fds[0].any() == Some(true),
+            // Without `poll`, the callers check everything periodically.
+            Err(_) => {
+                pause(RETRY_PAUSE);
+                quorum.is_some()
+            }
+        }
     }
 
     /// Handles all pending messages from the child. Returns how the child ended, if it has.
@@ -198,11 +206,14 @@ impl Supervisor {
 
     /// Whether the child has exited. Without a pidfd, this checks whether its end of the socket is closed.
     fn has_ended(&self) -> bool {
-        match (&self.process, &self.channel) {
+        let polled = match (&self.process, &self.channel) {
             (Some(process), _) => is_ready_now(process.as_fd(), PollFlags::POLLIN),
             (None, Some(channel)) => is_ready_now(channel.as_fd(), PollFlags::empty()),
-            (None, None) => false,
-        }
+            (None, None) => Ok(false),
+        };
+        // `waitid` fails only if the child is gone, as when the application ignores SIGCHLD.
+        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+        polled.unwrap_or_else(|_| waitid(Id::Pid(self.child), flags) != Ok(WaitStatus::StillAlive))
     }
 
     fn end(&self) -> End {
@@ -334,8 +345,8 @@ fn quorate() -> bool {
 }
 
 /// Returns true if any of `flags`, a hangup or an error is pending on a descriptor. Does not wait.
-fn is_ready_now(fd: BorrowedFd<'_>, flags: PollFlags) -> bool {
-    poll(&mut [PollFd::new(fd, flags)], PollTimeout::ZERO).is_ok_and(|count| count > 0)
+fn is_ready_now(fd: BorrowedFd<'_>, flags: PollFlags) -> nix::Result<bool> {
+    poll(&mut [PollFd::new(fd, flags)], PollTimeout::ZERO).map(|count| count > 0)
 }
 
 #[cfg(test)]
