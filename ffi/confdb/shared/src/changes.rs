@@ -205,8 +205,11 @@ impl Tracked {
 /// reloads.
 pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    // Tracking an unknown object succeeds and reports nothing, as in corosync 1.
-    let Ok(path) = objects::path(&instance.connection, object) else { return Ok(()) };
+    let path = match objects::path(&instance.connection, object) {
+        // Tracking an unknown object succeeds and reports nothing, as in corosync 1.
+        Err(Status::Access) => return Ok(()),
+        path => path?,
+    };
     if object == ROOT {
         let request = |mark| Request::TrackAdd { key: RELOAD.to_owned(), events: ADD | MODIFY | PREFIX, mark };
         return begin(&instance, Tracker::Reload(true), request).map(|_| ());

@@ -28,7 +28,9 @@ fn ask(instance: &Instance<Confdb>, map: u32, request: Request) -> Result<Option
         Ok(None) => Ok(None),
         Ok(Some(ControlAnswer::Cmap(answer))) => Ok(Some(answer)),
         Ok(_) => Err(Status::Library),
-        Err(error @ (Status::Library | Status::TryAgain | Status::NoMemory | Status::NoSections)) => Err(error),
+        Err(
+            error @ (Status::Library | Status::TryAgain | Status::NoMemory | Status::NoResources | Status::NoSections),
+        ) => Err(error),
         Err(_) => Err(Status::Access),
     }
 }

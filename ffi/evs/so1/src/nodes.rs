@@ -27,7 +27,8 @@ pub struct AddressCache {
     last: AtomicU64,
 }
 
-/// Fetches the addresses from the daemon. If the request fails, the cache stays unchanged.
+/// Fetches the addresses from the daemon. If the request fails, the cache stays unchanged, and the next configuration
+/// change with an unknown node repeats it. The client's next call reports a lost connection.
 pub fn refresh(instance: &Instance<Callbacks>) {
     let Ok((Status::Ok, body)) = instance.call(request::kind::EVS_ADDRESSES, &[]) else { return };
     let Ok(addresses) = reply::decode_evs_addresses(&body) else { return };

@@ -82,8 +82,13 @@ pub unsafe extern "C" fn votequorum_model_initialize(
     let connect = || {
         let new = Instance::<Votequorum>::initialize(callbacks)?;
         // The daemon sends extra information events only to clients that have requested such information, so make one
-        // request now. The reply is not needed.
-        let _answer = callbacks.extra.map(|_| extra_info_of(new, 0));
+        // request now. A refusal serves that purpose too, but a request that may not have arrived does not.
+        if let Some(Err(error @ (Status::Library | Status::TryAgain | Status::NoMemory))) =
+            callbacks.extra.map(|_| extra_info_of(new, 0))
+        {
+            Instance::<Votequorum>::finalize(new);
+            return Err(error);
+        }
         Ok(new)
     };
     // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
