@@ -12,8 +12,9 @@ use evensong_proto::Status;
 use super::data::Data;
 use super::entries::{Entries, Entry, Info, Label};
 use super::id::{Call, Id};
-use super::local::{require, Applied, Local, Progress};
+use super::local::Local;
 use super::object::{access, Body, Object, READ, WRITE};
+use super::outcome::{require, Applied, Progress};
 use super::parts::Parts;
 use super::store::Store;
 

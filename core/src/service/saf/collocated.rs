@@ -7,19 +7,14 @@
 //! The set can lag behind an activation that has already returned on another node. So before a node rejects a call, it
 //! sends a status query through the ring, and checks the set again when that is delivered.
 
-use std::collections::BTreeSet;
-
 use evensong_proto::saf::ckpt::{Op, ACTIVE_REPLICA, ACTIVE_REPLICA_WEAK, COLLOCATED};
 use evensong_proto::saf::{self, Kind};
 
 use super::ckpt;
-use super::id::{Call, Handle, Id};
-use super::local::{Applied, Local};
+use super::id::{Call, Handle};
+use super::local::Local;
+use super::outcome::Applied;
 use super::store::Store;
-
-/// The checkpoints that are known to have no active replica.
-#[derive(Debug, Default)]
-pub struct Inactive(BTreeSet<Id>);
 
 /// Applies a checkpoint call, and updates the set of checkpoints without an active replica.
 pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
@@ -30,7 +25,7 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
         if matches!(attributes.flags ^ COLLOCATED, ACTIVE_REPLICA | ACTIVE_REPLICA_WEAK));
     let activated = if let Op::SetActiveReplica { handle } = op { Some(call.handle(handle)) } else { None };
     let progress = ckpt::apply(store, call, op, local)?;
-    let inactive = &mut local.inactive.0;
+    let inactive = &mut local.inactive;
     if let Some(handle) = activated {
         inactive.remove(&store.of_handle(handle)?.header.id);
     } else if is_collocated && store.get(call.id).is_some() {
@@ -60,5 +55,5 @@ pub fn inactive_handle(store: &Store, session: u64, op: &saf::Op, local: &Local)
         | Op::Read { handle, .. } => handle,
     };
     let checkpoint = store.of_handle(Handle { node: local.node, session, number });
-    checkpoint.is_ok_and(|checkpoint| local.inactive.0.contains(&checkpoint.header.id)).then_some(number)
+    checkpoint.is_ok_and(|checkpoint| local.inactive.contains(&checkpoint.header.id)).then_some(number)
 }

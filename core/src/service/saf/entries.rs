@@ -11,7 +11,7 @@ use evensong_proto::{coded, coded_field, coded_struct};
 
 use super::data::{Buffer, Data};
 use super::id::Id;
-use super::local::Timer;
+use super::timer::Timer;
 
 /// The bytes that an entry counts against the memory limit in addition to its data.
 const OVERHEAD: u64 = 512;

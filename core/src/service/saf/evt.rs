@@ -7,8 +7,9 @@ use evensong_proto::Status;
 
 use super::entries::{Entry, Info, Label};
 use super::id::{Call, Handle};
-use super::local::{require, Applied, Local, Progress};
+use super::local::Local;
 use super::object::{access, Body, Object, READ, WRITE};
+use super::outcome::{require, Applied, Progress};
 use super::store::Store;
 
 pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
@@ -32,7 +33,7 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
             let label = Label { id: call.id, key: Some(key(id)), timer: local.timer(retention), info: Info::None };
             let entry = Entry { label, data: event.0.into() };
             require(retention == 0 || entry.cost() <= store.room(Kind::Channel), Status::NoResources)?;
-            let audience = local.inboxes.audience_of(channel, local.node);
+            let audience = local.inboxes.audience_of(channel.header.id, || channel.readers(local.node));
             local.inboxes.offer(&audience, || std::iter::once(entry.data.immutable_bytes()));
             if retention > 0 {
                 store.change(channel.header.id, local, |channel, _| channel.entries.push(0, entry));
@@ -54,6 +55,6 @@ fn key(event: u64) -> Blob {
 /// Passes a batch of events without retention to the channel's local subscribers.
 pub fn deliver_batch(store: &Store, publisher: Handle, events: &[u8], local: &mut Local) {
     let Ok(channel) = store.opened(publisher, Kind::Channel, WRITE) else { return };
-    let audience = local.inboxes.audience_of(channel, local.node);
+    let audience = local.inboxes.audience_of(channel.header.id, || channel.readers(local.node));
     local.inboxes.offer(&audience, || evt::items(events));
 }

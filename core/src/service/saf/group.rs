@@ -1,19 +1,17 @@
-//! Queue groups of the SA Forum message service: their member queues, the choice of the queue that receives a message,
-//! and the local sessions that track a group.
-
-use std::collections::{BTreeMap, BTreeSet};
+//! Queue groups of the SA Forum message service: their member queues, and the choice of the queue that receives a
+//! message.
 
 use evensong_proto::ids::NodeId;
-use evensong_proto::saf::clm::{JOINED, LEFT, NO_CHANGE};
+use evensong_proto::saf::clm::NO_CHANGE;
 use evensong_proto::saf::msg::{self, GroupMember, GroupView, Message};
-use evensong_proto::saf::{Blob, Event, Kind, FOREVER};
+use evensong_proto::saf::{Blob, Kind, FOREVER};
 use evensong_proto::Status;
 
 use super::entries::{Entry, Label};
 use super::id::Id;
-use super::local::{require, Effect, Local};
-use super::msg::room_after;
+use super::local::Local;
 use super::object::{Body, Object};
+use super::outcome::require;
 use super::store::Store;
 
 pub fn create(store: &mut Store, id: Id, name: Blob, policy: u32) -> Result<(), Status> {
@@ -92,7 +90,7 @@ pub fn route(
     require(group.entries.len() > 0, Status::QueueNotAvailable)?;
     let mut candidates = Vec::new();
     for (index, queue) in (0..).zip(members(group).filter_map(|name| store.named(Kind::Queue, name).ok())) {
-        let Some(free_space) = room_after(queue, message) else { continue };
+        let Some(free_space) = queue.room_after(message) else { continue };
         // Prefer a queue that is open on the sender's node (0), then one open elsewhere (1), then a closed one (2).
         let distance = queue.handles.keys().next().map_or(2, |reader| u8::from(reader.node != from));
         let rank = match policy {
@@ -106,46 +104,4 @@ pub fn route(
     let &(.., index, best) = candidates.iter().min().ok_or(Status::QueueFull)?;
     let queues = if policy == msg::BROADCAST { candidates.iter().map(|(.., id)| *id).collect() } else { vec![best] };
     Ok((queues, Turn { group: group.header.id, next: index + 1 }))
-}
-
-/// For each tracked group, the members that were last reported and the sessions that track it.
-#[derive(Debug, Default)]
-pub struct Trackers(BTreeMap<Blob, (GroupView, BTreeSet<u64>)>);
-
-impl Trackers {
-    pub fn start(&mut self, session: u64, name: &Blob, view: &GroupView) {
-        self.0.entry(name.clone()).or_insert_with(|| (view.clone(), BTreeSet::new())).1.insert(session);
-    }
-
-    pub fn stop(&mut self, session: u64, name: &Blob) -> Result<(), Status> {
-        require(self.0.get_mut(name).is_some_and(|(_, sessions)| sessions.remove(&session)), Status::NotExist)
-    }
-
-    pub fn remove(&mut self, session: u64) {
-        for (_, sessions) in self.0.values_mut() {
-            sessions.remove(&session);
-        }
-    }
-
-    /// Notifies the trackers of each group that has changed. Tracking ends when the group is deleted.
-    pub fn update(&mut self, store: &Store, effects: &mut Vec<Effect>) {
-        self.0.retain(|name, (known, sessions)| {
-            let group = match view(store, name) {
-                Ok(current) if current == *known => return !sessions.is_empty(),
-                Ok(current) => Some(changes(&std::mem::replace(known, current.clone()), current)),
-                Err(_) => None,
-            };
-            let event = || Event::Group { name: name.clone(), group: group.clone() };
-            effects.extend(sessions.iter().map(|&session| Effect::Event { session, event: event() }));
-            group.is_some()
-        });
-    }
-}
-
-fn changes(old: &GroupView, mut new: GroupView) -> GroupView {
-    let left = old.members.iter().filter(|member| !new.members.contains(member));
-    let left: Vec<_> = left.map(|member| GroupMember { change: LEFT, ..member.clone() }).collect();
-    new.members.iter_mut().filter(|member| !old.members.contains(member)).for_each(|member| member.change = JOINED);
-    new.members.extend(left);
-    new
 }

@@ -11,18 +11,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use evensong_proto::ids::NodeId;
 use evensong_proto::saf::evt::{self, Delivery, Filter};
 use evensong_proto::Status;
 
 use super::backlog::{Backlog, Fate};
 use super::entries::Entries;
 use super::id::{Handle, Id};
-use super::local::require;
 use super::matching::{self, first_match, Candidates, Subscription};
 use super::memory::Share;
-use super::object::Object;
 use super::offers::{Audience, Offer, Offers};
+use super::outcome::require;
 use crate::time::{Instant, Span};
 
 /// The normal limit of one backlog, in bytes.
@@ -206,16 +204,17 @@ impl Inboxes {
     }
 
     /// The handles on this node that subscribe to a channel. The list may include handles that have been closed.
-    pub fn audience_of(&mut self, channel: &Object, node: NodeId) -> Audience {
-        if let Some(audience) = self.audiences.get(&channel.header.id) {
+    /// `readers` lists the channel's local handles that may subscribe, and is called only if the result is not cached.
+    pub fn audience_of<I: Iterator<Item = Handle>>(&mut self, channel: Id, readers: impl FnOnce() -> I) -> Audience {
+        if let Some(audience) = self.audiences.get(&channel) {
             return Arc::clone(audience);
         }
         // Deleting a channel does not remove its cache entry, so clear the cache when it has grown large.
         if self.audiences.len() >= PER_NODE_MAX {
             self.forget_audiences();
         }
-        let audience = self.subscribers(channel.readers(node));
-        self.audiences.insert(channel.header.id, Arc::clone(&audience));
+        let audience = self.subscribers(readers());
+        self.audiences.insert(channel, Arc::clone(&audience));
         audience
     }
 

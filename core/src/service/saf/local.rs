@@ -1,76 +1,21 @@
 //! The state of the SA Forum services that is local to this node, and the replies and events for its clients that
 //! result from applying a call. Nothing here influences the replicated state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use evensong_proto::coded_struct;
 use evensong_proto::ids::NodeId;
 use evensong_proto::saf::{Answer, Event, FOREVER};
 use evensong_proto::Status;
 
-use super::collocated::Inactive;
 use super::garbage::Garbage;
-use super::group::Trackers;
 use super::id::{Handle, Id};
 use super::inbox::Inboxes;
+use super::outcome::{Effect, Reply};
 use super::parts::Parts;
-use super::Rule;
+use super::rule::Rule;
+use super::timer::Timer;
+use super::trackers::Trackers;
 use crate::time::Instant;
-
-/// The result of a call.
-pub type Reply = Result<Option<Answer>, Status>;
-
-/// The outcome of applying a valid call.
-#[derive(Debug)]
-pub enum Progress {
-    Done,
-    Answer(Answer),
-    /// An answer that may be large.
-    Parts(Parts),
-    /// The call waits, and will be finished by [`Local::complete`].
-    Blocked,
-}
-
-pub type Applied = Result<Progress, Status>;
-
-/// Fails with `error` unless the condition holds.
-pub fn require(condition: bool, error: Status) -> Result<(), Status> {
-    condition.then_some(()).ok_or(error)
-}
-
-coded_struct! {
-    /// A retention or expiry timer. Each node runs it on its own clock, and the participant with the lowest node id
-    /// announces its expiry.
-    #[derive(Copy)]
-    pub struct Timer {
-        /// The expiry time on the local clock.
-        pub at: u64,
-        /// Identifies this start of the timer, and is the same on all nodes. An announcement with another stamp is
-        /// ignored, because the timer was restarted meanwhile.
-        pub stamp: u64,
-    }
-}
-
-/// A reply or event for a local client.
-#[derive(Debug)]
-pub enum Effect {
-    Complete {
-        call: u64,
-        reply: Reply,
-    },
-    CompleteInParts {
-        call: u64,
-        parts: Parts,
-    },
-    Event {
-        session: u64,
-        event: Event,
-    },
-    /// The call is to time out now; see [`Local::withdraw`].
-    Withdraw {
-        call: u64,
-    },
-}
 
 /// The local state. Effects are kept only for clients of `node`. The default value belongs to no node, and so keeps
 /// none.
@@ -84,7 +29,8 @@ pub struct Local {
     pub effects: Vec<Effect>,
     pub inboxes: Inboxes,
     pub trackers: Trackers,
-    pub inactive: Inactive,
+    /// The checkpoints that are known to have no active replica (see `collocated`).
+    pub inactive: BTreeSet<Id>,
     pub garbage: Garbage,
     /// For each queue handle, the number of messages that were already in the queue when the handle was opened, and of
     /// which its client has not been notified yet.

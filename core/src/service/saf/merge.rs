@@ -11,14 +11,15 @@ use std::sync::Arc;
 use evensong_proto::ids::NodeId;
 use evensong_proto::saf::Kind;
 
+use super::group;
 use super::id::{Id, Seen};
-use super::lck::{self, Lock};
 use super::local::Local;
+use super::lock::{self, Lock};
 use super::object::{Body, Object};
 use super::offers::Audience;
 use super::replica::Replica;
+use super::rule::Rule;
 use super::splice::{Branch, Content, Splice};
-use super::{group, Rule};
 
 #[derive(Debug, Default)]
 pub struct Side {
@@ -155,7 +156,7 @@ fn add(merged: &mut Replica, mut object: Object, saw: &[Arc<Seen>; 2], rest: &mu
         }
         match (&mut winner.header.body, object.header.body) {
             (Body::Resource { locks: all }, Body::Resource { locks }) => {
-                locks.into_iter().for_each(|lock| lck::enqueue(all, lock, local));
+                locks.into_iter().for_each(|lock| lock::enqueue(all, lock, local));
             }
             (Body::Queue { queue: all }, Body::Queue { queue }) => all.receivers.extend(queue.receivers),
             _ => {}

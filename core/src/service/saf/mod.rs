@@ -6,7 +6,8 @@
 //!
 //! This file turns client requests into records, and their effects into replies and events. `engine` replicates the
 //! records, and uses `transfer` and `merge` after a membership change. `replica` applies the records through `ckpt`,
-//! `evt`, `lck` and `msg`, which keep their objects in one `store`.
+//! `evt`, `lck` and `msg`, which keep their objects in one `store`. The store knows none of these services. It uses
+//! only the rules for blocked calls, in `lock` and `queue`. `tools/tidy` enforces the order of all these modules.
 
 mod backlog;
 mod calls;
@@ -23,18 +24,24 @@ mod id;
 mod inbox;
 mod lck;
 mod local;
+mod lock;
 mod matching;
 mod memory;
 mod merge;
 mod msg;
 mod object;
 mod offers;
+mod outcome;
 mod parts;
+mod queue;
 mod replica;
+mod rule;
 mod sessions;
 mod splice;
 mod store;
 mod stream;
+mod timer;
+mod trackers;
 mod transfer;
 mod wire;
 
@@ -49,9 +56,10 @@ use evensong_proto::{Status, TotemConfchg};
 
 use self::calls::{Calls, Recipient};
 use self::engine::Engine;
-use self::local::{require, Effect, Reply};
 use self::memory::Share;
+use self::outcome::{require, Effect, Reply};
 use self::parts::Parts;
+pub use self::rule::Rule;
 use self::sessions::Sessions;
 use self::wire::Record;
 use super::capability;
@@ -71,23 +79,6 @@ const BATCH_BYTES: usize = 32 * 1024;
 /// Clients get event ids in blocks ("leases") of at most this size. A client's first blocks are small, so that
 /// short-lived publishers waste few of the node's ids.
 const LEASE_MAX: u32 = 1 << 18;
-
-/// A rule of the protocol that the simulator's self-test can switch off, to check that the simulator notices.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rule {
-    /// State transfer carries entries in full.
-    Transfer,
-    /// Only nodes with quorum are granted locks.
-    Quorum,
-    /// When partitions merge, conflicting locks of the lower-ranked partition are revoked.
-    Revocation,
-    /// Undelivered calls keep their order on the next ring.
-    ResendOrder,
-    /// A merge does not deliver a retained event a second time.
-    EventsOnce,
-    /// A merge does not restore a message that was already consumed.
-    MessagesOnce,
-}
 
 /// Consecutive events of one publisher.
 #[derive(Debug, Default)]

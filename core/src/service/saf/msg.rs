@@ -6,29 +6,23 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::NodeId;
 use evensong_proto::saf::msg::{Attributes, Message, Op, QueueStatus, Thresholds, PRIORITIES};
 use evensong_proto::saf::{Answer, Blob, Event, Kind, DATA_MAX, FOREVER, NAME_MAX};
-use evensong_proto::{coded_struct, Status};
+use evensong_proto::Status;
 
 use super::data::Data;
-use super::entries::{Entries, Entry, Info, Label};
+use super::entries::{Entry, Info, Label};
 use super::group::{self, Turn};
 use super::id::{Call, Handle, Id};
-use super::local::{require, Applied, Local, Progress};
+use super::local::Local;
 use super::object::{access, Body, Object};
-use super::parts::Parts;
+use super::outcome::{require, Applied, Progress};
+use super::queue::{Queue, Waiter};
 use super::store::Store;
 
-/// The maximum number of blocked receivers of one queue.
-const RECEIVERS_MAX: usize = 256;
 /// The maximum number of senders in the cluster that wait for a reply.
 const SENDERS_MAX: usize = 16_384;
 /// A client that opens a queue is notified of each message in it. At most this many of those notifications are sent at
 /// once, and the rest in later loop iterations.
 const ANNOUNCED_MAX: usize = 8192;
-
-coded_struct! {
-    /// A call that waits for a message of at most `capacity` bytes.
-    pub struct Waiter { pub call: Call, pub capacity: u64 }
-}
 
 /// The senders that wait for a reply, by [`sender_id`].
 pub type Senders = BTreeMap<u64, Waiter>;
@@ -36,72 +30,6 @@ pub type Senders = BTreeMap<u64, Waiter>;
 /// The `SaMsgSenderIdT` with which a receiver addresses its reply to this call.
 pub fn sender_id(call: Id) -> u64 {
     u64::from(call.node.0) << 32 | u64::from(call.incarnation.wrapping_add(call.number) as u32)
-}
-
-coded_struct! {
-    /// A queue without its messages.
-    pub struct Queue {
-        pub persistent: bool,
-        /// The capacity of each priority area, in bytes.
-        pub sizes: Vec<u64>,
-        pub thresholds: Thresholds,
-        pub receivers: Vec<Waiter>,
-        /// The last `saMsgQueueOpen` call that discarded messages because it had `SA_MSG_QUEUE_EMPTY` set.
-        pub emptied: Option<Id>,
-    }
-}
-
-impl Queue {
-    /// Fails all blocked receivers.
-    pub fn interrupt(&mut self, status: Status, local: &mut Local) {
-        self.receivers.drain(..).for_each(|receiver| local.complete(receiver.call.id, Err(status)));
-    }
-
-    /// Gives messages to blocked receivers. If the next message is too large for a receiver, that call ends with
-    /// `Answer::BufferTooSmall`, and the message stays queued.
-    pub fn serve(&mut self, messages: &mut Entries, local: &mut Local) {
-        self.receivers.retain(|receiver| {
-            let Some(size) = messages.iter().next().map(|next| next.data.len() as u64) else { return true };
-            match (size <= receiver.capacity).then(|| pop(messages)).flatten() {
-                Some(message) => local.complete_in_parts(receiver.call.id, message),
-                None => local.complete(receiver.call.id, Ok(Some(Answer::BufferTooSmall { size }))),
-            }
-            false
-        });
-    }
-
-    fn apply(&mut self, call: Call, op: Op, local: &mut Local) -> Applied {
-        match op {
-            Op::Get { capacity, .. } => {
-                require(self.receivers.len() < RECEIVERS_MAX, Status::NoResources)?;
-                self.receivers.push(Waiter { call, capacity });
-                return Ok(Progress::Blocked);
-            }
-            Op::Cancel { .. } => {
-                require(!self.receivers.is_empty(), Status::NotExist)?;
-                self.interrupt(Status::Interrupt, local);
-            }
-            Op::SetThresholds { thresholds, .. } => {
-                let below = |low: &[u64], high: &[u64]| {
-                    low.len() == high.len() && low.iter().zip(high).all(|(low, high)| low <= high)
-                };
-                let Thresholds { available, reached } = &thresholds;
-                require(below(available, reached) && below(reached, &self.sizes), Status::InvalidParam)?;
-                self.thresholds = thresholds;
-            }
-            Op::Thresholds { .. } => {
-                return Ok(Progress::Answer(Answer::Thresholds { thresholds: self.thresholds.clone() }))
-            }
-            _ => return Err(Status::BadOperation),
-        }
-        Ok(Progress::Done)
-    }
-}
-
-fn pop(messages: &mut Entries) -> Option<Parts> {
-    let (priority, Entry { label, data }) = messages.pop()?;
-    let Info::Message { kind, version, time, sender, sender_name } = label.info else { return None };
-    Some(Parts::message(Message { kind, version, priority, time, sender_name, data: Blob::default() }, &data, sender))
 }
 
 pub fn apply(store: &mut Store, senders: &mut Senders, call: Call, op: Op, local: &mut Local) -> Applied {
@@ -209,14 +137,6 @@ pub fn announce_more(local: &mut Local) {
     }
 }
 
-/// The bytes that would be left in the message's priority area after adding the message. Returns `None` if the message
-/// does not fit, if its priority is invalid, or if `object` is not a queue.
-pub fn room_after(object: &Object, message: &Message) -> Option<u64> {
-    let Body::Queue { queue } = &object.header.body else { return None };
-    let priority = usize::from(message.priority);
-    queue.sizes.get(priority)?.checked_sub(object.entries.bytes()[priority] + message.data.len() as u64)
-}
-
 fn check(message: &Message) -> Result<(), Status> {
     require(usize::from(message.priority) < PRIORITIES && message.sender_name.len() <= NAME_MAX, Status::InvalidParam)?;
     require(message.data.len() <= DATA_MAX, Status::TooBig)
@@ -232,7 +152,7 @@ fn route(
 ) -> Result<(Vec<Id>, Option<Turn>), Status> {
     check(message)?;
     match store.named(Kind::Queue, to) {
-        Ok(queue) => room_after(queue, message).map(|_| (vec![queue.header.id], None)).ok_or(Status::QueueFull),
+        Ok(queue) => queue.room_after(message).map(|_| (vec![queue.header.id], None)).ok_or(Status::QueueFull),
         Err(_) => group::route(store, to, from, message, wants_reply).map(|(queues, turn)| (queues, Some(turn))),
     }
 }

@@ -4,14 +4,16 @@
 use std::collections::BTreeMap;
 
 use evensong_proto::ids::NodeId;
+use evensong_proto::saf::msg::Message;
 use evensong_proto::saf::{ckpt, Blob, Kind};
 use evensong_proto::{coded, coded_field, coded_struct, Status};
 
 use super::entries::Entries;
 use super::id::{Handle, Id};
-use super::lck::Lock;
-use super::local::{Local, Timer};
-use super::msg::Queue;
+use super::local::Local;
+use super::lock::Lock;
+use super::queue::Queue;
+use super::timer::Timer;
 
 /// Access to read a checkpoint, subscribe to a channel, or be notified of a queue's messages.
 pub const READ: u8 = 1;
@@ -95,6 +97,14 @@ impl Object {
             Body::Resource { locks } => locks,
             _ => &[],
         }
+    }
+
+    /// The bytes that would be left in the message's priority area after adding the message. Returns `None` if the
+    /// message does not fit, if its priority is invalid, or if this object is not a queue.
+    pub fn room_after(&self, message: &Message) -> Option<u64> {
+        let Body::Queue { queue } = &self.header.body else { return None };
+        let priority = usize::from(message.priority);
+        queue.sizes.get(priority)?.checked_sub(self.entries.bytes()[priority] + message.data.len() as u64)
     }
 
     /// When its next timer expires.

@@ -7,12 +7,12 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::saf::{self, Kind, Op};
 use evensong_proto::{coded_struct, Status};
 
-use super::collocated::Inactive;
 use super::id::{chain, Call, Handle, Id, Seen};
-use super::local::{Applied, Local, Progress};
+use super::local::Local;
 use super::object::{Body, WRITE};
+use super::outcome::{Applied, Progress};
 use super::store::Store;
-use super::{collocated, evt, lck, msg};
+use super::{collocated, evt, group, lck, msg};
 
 /// How many unlinked objects are remembered, so that a merge of partitions does not restore their names.
 const UNLINKED_MAX: usize = 4096;
@@ -87,7 +87,8 @@ impl Replica {
 
     pub fn report_groups(&mut self, local: &mut Local) {
         if std::mem::take(&mut self.store.groups_changed) {
-            local.trackers.update(&self.store, &mut local.effects);
+            // `view` fails only if the group does not exist.
+            local.trackers.update(|name| group::view(&self.store, name).ok(), &mut local.effects);
         }
     }
 
@@ -153,7 +154,7 @@ impl Replica {
     /// Another partition may also activate a collocated checkpoint from now on, so this node forgets which checkpoints
     /// have no active replica.
     pub fn suspend_grants(&mut self, local: &mut Local) {
-        local.inactive = Inactive::default();
+        local.inactive.clear();
         if !std::mem::take(&mut self.store.quorate).is_empty() {
             self.advance(&[0], local);
         }
@@ -172,7 +173,7 @@ impl Replica {
     pub fn digest(&self) -> u64 {
         use std::hash::{DefaultHasher, Hasher};
 
-        use super::{entries::Label, local::Timer, object::Header};
+        use super::{entries::Label, object::Header, timer::Timer};
         let without_deadline = |timer: Option<Timer>| timer.map(|timer| Timer { at: 0, ..timer });
         let mut hasher = DefaultHasher::new();
         let Replica { version, seen, unlinked, senders, store } = self;

@@ -13,8 +13,8 @@ use evensong_proto::saf::{self, Answer, Blob, PART_MAX};
 use evensong_proto::Status;
 
 use super::data::Buffer;
-use super::local::{require, Reply};
 use super::memory::Share;
+use super::outcome::{require, Reply};
 use super::parts::Parts;
 use super::stream::append;
 use crate::service::clients::Clients;

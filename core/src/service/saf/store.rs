@@ -11,10 +11,12 @@ use evensong_proto::saf::{msg, Blob, Kind, NAME_MAX};
 use evensong_proto::{coded_struct, Status};
 
 use super::id::{Call, Handle, Id};
-use super::local::{require, Local};
+use super::local::Local;
+use super::lock;
 use super::memory::Share;
 use super::object::{Body, Object, HANDLE_COST};
-use super::{lck, Rule};
+use super::outcome::require;
+use super::rule::Rule;
 
 const KINDS: usize = 5;
 
@@ -158,7 +160,7 @@ impl Store {
     fn settle(&mut self, id: Id, local: &mut Local) {
         let object = self.objects.get_mut(&id).expect("the changed object must exist");
         match &mut object.header.body {
-            Body::Resource { locks } => lck::grant(locks, &self.quorate, local),
+            Body::Resource { locks } => lock::grant(locks, &self.quorate, local),
             Body::Queue { queue } => queue.serve(&mut object.entries, local),
             _ => {}
         }

@@ -14,14 +14,15 @@ use evensong_proto::saf::{Kind, DATA_MAX};
 use super::data::Piece;
 use super::entries::{Entry, Label};
 use super::id::Id;
-use super::local::{Local, Timer};
+use super::local::Local;
 use super::merge::Side;
 use super::msg::sender_id;
 use super::object::Object;
 use super::replica::{Replica, Version};
+use super::rule::Rule;
 use super::stream::append;
+use super::timer::Timer;
 use super::wire::{Record, Reference, State};
-use super::Rule;
 
 /// What the sender encodes next.
 #[derive(Clone, Copy, Debug)]

@@ -20,8 +20,8 @@ use evensong_proto::{coded, coded_field, coded_struct, Service};
 
 use super::entries::Label;
 use super::id::{Call, Handle, Id, Seen};
-use super::msg::Waiter;
 use super::object::Header;
+use super::queue::Waiter;
 use super::replica::Version;
 use super::store::Expired;
 use crate::wire::service::{self, Incoming, GROUP_HEADER, SERVICE_HEADER};
