@@ -1,10 +1,17 @@
 //! Rules inside the core and the daemon: the order of the modules, which of them may name shared-memory items, and
 //! which may contain statistics keys. Tests are exempt.
 
+use std::collections::BTreeSet;
+
 use crate::references::References;
 
-/// Top-level modules, with one string for each layer, lowest first. A module may import from lower layers. Within a
-/// layer, modules that are joined by `+` may import each other, and those separated by a space may not.
+/// The modules whose submodules have an order: the crate's directory, the module's path in the crate, and the order.
+///
+/// An order has one string for each layer, lowest first. A module may import from lower layers. Within a layer, modules
+/// that are joined by `+` may import each other, and those separated by a space may not.
+const ORDERS: &[(&str, &[&str], &[&str])] =
+    &[("core", &[], CORE), ("core", &["service", "saf"], SAF), ("daemon", &[], DAEMON)];
+
 const CORE: &[&str] = &[
     "time+seq+run+flight containment",
     "wire round_trip",
@@ -15,6 +22,23 @@ const CORE: &[&str] = &[
     "ring sync service knet",
     "flow",
     "node",
+];
+const SAF: &[&str] = &[
+    "id timer data memory rule backlog matching clm",
+    "entries parts offers",
+    "outcome garbage",
+    "inbox trackers",
+    "local",
+    "lock queue",
+    "object",
+    "store",
+    "ckpt evt lck group",
+    "collocated msg",
+    "replica splice",
+    "merge wire",
+    "stream calls",
+    "transfer sessions",
+    "engine",
 ];
 const DAEMON: &[&str] = &[
     "sys version",
@@ -44,21 +68,23 @@ fn place<'a>(order: &[&'a str], module: &str) -> Option<(usize, &'a str)> {
 
 /// The violations in one file.
 pub fn check(name: &str, source: &str) -> Vec<String> {
-    let (order, path) = match name.strip_suffix(".rs").and_then(|name| name.split_once("/src/")) {
-        Some(("core", path)) => (CORE, path),
-        Some(("daemon", path)) => (DAEMON, path),
-        _ => return Vec::new(),
-    };
+    let parts = name.strip_suffix(".rs").and_then(|name| name.split_once("/src/"));
+    let Some((package @ ("core" | "daemon"), path)) = parts else { return Vec::new() };
     let is_root = matches!(path, "lib" | "main");
     let path: Vec<&str> = path.split('/').filter(|part| !is_root && *part != "mod").collect();
     if path.contains(&"tests") {
         return Vec::new();
     }
-    let references = match References::of(source, path.len()) {
+    let references = match References::of(source, &path) {
         Ok(references) => references,
         Err(error) => return vec![format!("{name}: {error}")],
     };
-    let mut problems = path.first().map(|module| imports(order, module, &references)).unwrap_or_default();
+    let mut problems = Vec::new();
+    for (_, parent, order) in ORDERS.iter().filter(|(owner, ..)| *owner == package) {
+        if let Some([module, ..]) = path.strip_prefix(*parent) {
+            problems.extend(imports(parent, order, module, &references));
+        }
+    }
     if !name.starts_with(NATIVE_IPC) {
         // `Body` is allowed everywhere, because it is only a view of some bytes.
         let items = references.shm_items.iter().filter(|item| *item != "Body");
@@ -72,14 +98,17 @@ pub fn check(name: &str, source: &str) -> Vec<String> {
     problems.iter().map(|problem| format!("{name}: {problem}")).collect()
 }
 
-fn imports(order: &[&str], module: &str, references: &References) -> Vec<String> {
+/// The violations of `order` by a file of `module`, which is a submodule of `parent`.
+fn imports(parent: &[&str], order: &[&str], module: &str, references: &References) -> Vec<String> {
     let Some(own) = place(order, module) else {
         return vec![format!("`{module}` has no place in the module order; add it to {}", file!())];
     };
-    // An item or re-export of the crate root has no place in the order. Importing it is forbidden too, because the root
-    // is above every module.
+    // The parent, its items and its re-exports have no place in the order. Importing them is forbidden too, because the
+    // parent is above all its submodules.
     let allowed = |item: &str| place(order, item).is_some_and(|other| other.0 < own.0 || other == own);
-    let forbidden = references.root_items.iter().filter(|item| !allowed(item));
+    let inside = references.paths.iter().filter(|path| path.iter().take(parent.len()).eq(parent));
+    let items: BTreeSet<&str> = inside.map(|path| path.get(parent.len()).map_or("self", String::as_str)).collect();
+    let forbidden = items.into_iter().filter(|item| !allowed(item));
     forbidden.map(|item| format!("`{module}` must not import `{item}`, which is not in a lower layer")).collect()
 }
 
@@ -120,6 +149,29 @@ mod tests {
         accepts("core/src/ring/token.rs", "pub(crate) use crate::{wire::node, ring}; use super::node;");
         accepts("core/src/output.rs", "use crate::frames; // crate::node\nconst A: &str = \"crate::node\";");
         accepts("core/src/time.rs", "#[cfg(test)] fn f<A, B>() { crate::node::f() }");
+    }
+
+    #[test]
+    fn submodules_keep_their_own_order() {
+        let store = "core/src/service/saf/store.rs";
+        for source in [
+            "use super::lck;",
+            "use super::{id::Id, lck::{self, Lock}};",
+            "use crate::service::{context, saf::lck::apply};",
+            "use super::super::saf::lck;",
+            "fn f() { for lock in super::lck::all() {} }",
+            "struct S(pub (u8, super::lck::Lock));",
+        ] {
+            rejects(store, source, "`store` must not import `lck`");
+        }
+        rejects("core/src/service/saf/store/usage.rs", "use super::super::lck;", "`store` must not import `lck`");
+        rejects(store, "use super::Saf;", "`Saf`");
+        rejects(store, "use crate::service::saf as all;", "`self`");
+        rejects(store, "use crate::node;", "`service` must not import `node`");
+        rejects("core/src/service/saf/new.rs", "", "no place");
+        accepts(store, "use super::{lock, object::Object}; use super::super::context::lck;");
+        accepts(store, "pub(in crate::service::saf) fn f() {} pub(super) fn g() {}");
+        accepts("core/src/service/saf/mod.rs", "use self::{lck, store};");
     }
 
     #[test]

@@ -8,8 +8,8 @@ use proc_macro2::{Delimiter, LexError, TokenStream, TokenTree};
 /// The names in one file.
 #[derive(Default)]
 pub struct References {
-    /// Items of the crate root, reached through `crate::` or `super::`.
-    pub root_items: BTreeSet<String>,
+    /// The paths that begin with `crate::` or `super::`, each as its segments from the crate root.
+    pub paths: BTreeSet<Vec<String>>,
     /// Items of `evensong_shm`; `*` for a glob import or an alias of the crate.
     pub shm_items: BTreeSet<String>,
     pub identifiers: BTreeSet<String>,
@@ -18,14 +18,14 @@ pub struct References {
 }
 
 impl References {
-    /// Scans a module that is `depth` levels below the crate root.
-    pub fn of(source: &str, depth: usize) -> Result<References, LexError> {
+    /// Scans the source of the module that has the path `module` in its crate.
+    pub fn of(source: &str, module: &[&str]) -> Result<References, LexError> {
         let mut references = References::default();
-        references.scan(source.parse()?, depth);
+        references.scan(source.parse()?, &Vec::from_iter(module.iter().map(ToString::to_string)));
         Ok(references)
     }
 
-    fn scan(&mut self, stream: TokenStream, depth: usize) {
+    fn scan(&mut self, stream: TokenStream, module: &[String]) {
         let tokens: Vec<TokenTree> = stream.into_iter().collect();
         let mut remaining = &tokens[..];
         while let [token, rest @ ..] = remaining {
@@ -37,29 +37,40 @@ impl References {
                     let is_test = attribute.to_string().replace(' ', "") == "[cfg(test)]";
                     remaining = if is_test { after_item(item) } else { item };
                 }
-                (TokenTree::Ident(word), [_, TokenTree::Group(body), rest @ ..]) if word == "mod" => {
-                    self.scan(body.stream(), depth + 1);
+                (TokenTree::Ident(word), [name, TokenTree::Group(body), rest @ ..]) if word == "mod" => {
+                    self.scan(body.stream(), &[module, &[name.to_string()]].concat());
                     remaining = rest;
                 }
-                (TokenTree::Ident(word), _) => self.identifier(word.to_string(), rest, depth),
-                (TokenTree::Group(group), _) => self.scan(group.stream(), depth),
+                // A visibility, such as `pub(in crate::ring)`, imports nothing.
+                (TokenTree::Ident(word), [TokenTree::Group(scope), rest @ ..])
+                    if word == "pub" && is_visibility(scope.stream()) =>
+                {
+                    remaining = rest;
+                }
+                (TokenTree::Ident(word), _) => {
+                    let (before, path) = tokens.split_at(tokens.len() - rest.len() - 1);
+                    let is_continued = before.last_chunk::<2>().is_some_and(|pair| after_separator(pair).is_some());
+                    if !is_continued {
+                        self.path(path, module);
+                    }
+                    self.identifiers.insert(word.to_string());
+                }
+                (TokenTree::Group(group), _) => self.scan(group.stream(), module),
                 (TokenTree::Literal(literal), _) => self.literals.extend([literal.to_string()]),
                 (TokenTree::Punct(_), _) => {}
             }
         }
     }
 
-    fn identifier(&mut self, word: String, rest: &[TokenTree], depth: usize) {
-        match word.as_str() {
-            "crate" => self.root_items.extend(segments(rest, 0)),
-            "super" => self.root_items.extend(segments(rest, depth.saturating_sub(1))),
-            "evensong_shm" if rest.first().is_some_and(|next| is(next, ':')) => {
-                self.shm_items.extend(segments(rest, 0))
-            }
-            "evensong_shm" => self.shm_items.extend(["*".to_owned()]),
-            _ => {}
+    /// Records the path at the start of `tokens`, which are part of `module`.
+    fn path(&mut self, tokens: &[TokenTree], module: &[String]) {
+        let [TokenTree::Ident(first), rest @ ..] = tokens else { return };
+        if first == "crate" || first == "super" {
+            self.paths.extend(expand(module.to_vec(), tokens));
+        } else if first == "evensong_shm" {
+            let paths = after_separator(rest).map_or(vec![Vec::new()], |items| expand(Vec::new(), items));
+            self.shm_items.extend(paths.iter().map(|path| path.first().map_or("*", String::as_str).to_owned()));
         }
-        self.identifiers.insert(word);
     }
 }
 
@@ -67,19 +78,35 @@ fn is(token: &TokenTree, character: char) -> bool {
     matches!(token, TokenTree::Punct(punct) if punct.as_char() == character)
 }
 
-/// Skips `supers` leading `::super` segments of `path`, and returns the names that follow: `a` for `::a::b`, and `a`
-/// and `c` for `::{a::b, c}`. Returns nothing if the path has fewer such segments.
-fn segments(path: &[TokenTree], supers: usize) -> Vec<String> {
-    let [colon, _, next, rest @ ..] = path else { return Vec::new() };
-    match next {
-        _ if !is(colon, ':') => Vec::new(),
-        TokenTree::Ident(word) if word == "super" && supers > 0 => segments(rest, supers - 1),
-        _ if supers > 0 => Vec::new(),
+/// Whether these tokens in parentheses after `pub` limit the visibility. Otherwise they are the type of a tuple field.
+fn is_visibility(stream: TokenStream) -> bool {
+    let words: Vec<String> = stream.into_iter().map(|token| token.to_string()).collect();
+    words.first().is_some_and(|first| first == "in" || words.len() == 1)
+}
+
+/// The tokens after a leading `::`.
+fn after_separator(tokens: &[TokenTree]) -> Option<&[TokenTree]> {
+    let (pair, rest) = tokens.split_first_chunk::<2>()?;
+    pair.iter().all(|token| is(token, ':')).then_some(rest)
+}
+
+/// Resolves the path at the start of `tokens` relative to `base`. A list yields several paths: `a::{b::c, d}` gives
+/// `a::b::c` and `a::d`.
+fn expand(mut base: Vec<String>, tokens: &[TokenTree]) -> Vec<Vec<String>> {
+    let [first, rest @ ..] = tokens else { return Vec::new() };
+    match first {
         TokenTree::Group(list) => {
             let tokens: Vec<TokenTree> = list.stream().into_iter().collect();
-            tokens.split(|token| is(token, ',')).filter_map(<[_]>::first).map(ToString::to_string).collect()
+            return tokens.split(|token| is(token, ',')).flat_map(|path| expand(base.clone(), path)).collect();
         }
-        _ => vec![next.to_string()],
+        TokenTree::Ident(word) if word == "crate" => base.clear(),
+        TokenTree::Ident(word) if word == "super" => base.truncate(base.len().saturating_sub(1)),
+        TokenTree::Ident(word) if word == "self" => {}
+        segment => base.push(segment.to_string()),
+    }
+    match after_separator(rest) {
+        Some(rest) => expand(base, rest),
+        None => vec![base],
     }
 }
 
