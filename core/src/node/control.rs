@@ -68,7 +68,7 @@ impl Control {
             self.reconfigure(*config, shared);
         }
         if self.registry.iter_mut().any(ControlService::take_new_ring_request) {
-            shared.ring.form_new_ring(shared.now, &mut shared.outputs);
+            shared.ring.form_planned_ring(shared.now, &mut shared.outputs);
         }
         for message in sends {
             self.send(message, shared);

@@ -231,13 +231,15 @@ fn process(service: u32, cpg: &mut Cpg, control: &mut Control, shared: &mut Shar
 pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
     // IP multicast needs no relaying, since it sends only one copy.
     let relays = shared.config.totem.relay && shared.config.data_path != DataPath::Multicast;
+    let has_planned = shared.ring.membership().disruptions().has_planned();
     Capability {
         version: capability::VERSION,
         flags: registry.iter().fold(0, |flags, service| flags | service.capabilities())
             | capability::BACKPRESSURE
             | capability::CONGESTION_CONTROL
             | capability::COMPACT_CPG
-            | if relays { capability::RELAY } else { 0 },
+            | if relays { capability::RELAY } else { 0 }
+            | if has_planned { capability::PLANNED_RING } else { 0 },
         ring: shared.negotiation.ring(),
         window: shared.ring.receive_window(),
         // With any other value, release 0.1.0 would use `window` as a fixed window.
@@ -258,12 +260,15 @@ fn apply_features(flow: &mut Flow, shared: &mut Shared) {
 
 fn complete(control: &mut Control, shared: &mut Shared) {
     shared.is_past_last_barrier = false;
-    shared.ring.sync_done();
     let mut members = shared.negotiation.flags();
     if members.is_empty() {
         // A single node sends no announcement.
         members.push((shared.config.node, announcement(&control.registry, shared).flags));
     }
+    if members.iter().any(|(_, flags)| flags & capability::PLANNED_RING != 0) {
+        shared.ring.membership_mut().disruptions_mut().excuse();
+    }
+    shared.ring.sync_done();
     control.call_each(shared, |service, context| service.on_synchronized(&members, context));
     shared.log(LogLevel::Notice, "MAIN", "Completed service synchronization, ready to provide service.".to_owned());
 }

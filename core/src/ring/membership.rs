@@ -407,6 +407,7 @@ impl Membership {
             self.negotiation.renew.set(call.env.now.after(PERIOD));
             None
         } else {
+            self.disruptions.plan();
             Some(Demand::Gather)
         }
     }

@@ -116,6 +116,14 @@ impl<M> Ring<M> {
         self.with_membership(outputs, Membership::re_form);
     }
 
+    /// Like [`Ring::form_new_ring`], for a reason other than a fault of the ring.
+    pub fn form_planned_ring(&mut self, now: Instant, outputs: &mut Outputs) {
+        if self.membership.is_operational() {
+            self.membership.disruptions_mut().plan();
+            self.form_new_ring(now, outputs);
+        }
+    }
+
     /// Applies a new configuration with the same node id.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) {
         let chosen = self.env.reconfigure(config, now);

@@ -43,6 +43,8 @@ pub const SUMMARY: u64 = 1 << 9;
 pub const RELAY: u64 = 1 << 10;
 /// The node reads health summaries that are sent in pieces.
 pub const SUMMARY_PIECES: u64 = 1 << 11;
+/// Flag: the node has formed this ring on purpose, so the ring is no sign of an unstable membership.
+pub const PLANNED_RING: u64 = 1 << 12;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

@@ -99,6 +99,10 @@ impl Membership {
         &self.disruptions
     }
 
+    pub fn disruptions_mut(&mut self) -> &mut Disruptions {
+        &mut self.disruptions
+    }
+
     pub fn counters(&self) -> RingCounters {
         self.counters
     }

@@ -1,6 +1,9 @@
 //! Health reports and their log lines, on virtual time.
 
+use evensong_proto::{cmap, Value};
+
 use super::*;
+use crate::config::{TotemConfig, TotemOptions};
 use crate::health::{Delivery, Fault, Report};
 
 const ALL: [u32; 3] = [1, 2, 3];
@@ -120,4 +123,50 @@ fn only_unplanned_changes_make_the_membership_unstable() {
     assert_eq!(logged(&cluster, "last losing node 3"), 1);
     cluster.run(70_000);
     assert_eq!((health(&mut cluster).membership, logged(&cluster, "stable again")), (None, 1));
+}
+
+fn rings(cluster: &Cluster) -> u64 {
+    cluster.nodes[&1].ring_counters().rings
+}
+
+/// Node 1 reloads last, so it cannot know the reason for a ring that raises the timeout.
+#[test]
+fn rings_that_apply_a_reloaded_timeout_leave_the_membership_stable() {
+    let mut cluster = formed();
+    let before = rings(&cluster);
+    for token in [5000, 7000, 9000, 8000, 6000, 4000] {
+        let totem = TotemConfig::derive(&TotemOptions { token: Some(token), ..TotemOptions::default() }, ALL.len());
+        for id in [3, 2, 1] {
+            let config = NodeConfig { totem, ..cluster.nodes[&id].config().clone() };
+            cluster.feed(id, Input::Reconfigure(Box::new(config)));
+            cluster.run(100);
+        }
+        cluster.run(2500);
+    }
+    assert!(rings(&cluster) >= before + 6, "each reload must form a ring");
+    assert!(!cluster.logs.iter().any(|(_, line)| line.contains("unstable")), "{:?}", cluster.logs);
+    assert_eq!(health(&mut cluster).membership, None);
+}
+
+#[test]
+fn rings_that_an_operator_forces_leave_the_membership_stable_unlike_unplanned_ones() {
+    for ids in [&[1][..], &ALL] {
+        let (mut cluster, client, last) = (Cluster::new(ids), ClientId(1), ids[ids.len() - 1]);
+        cluster.run(1000);
+        let before = rings(&cluster);
+        cluster.feed(last, Input::Connect { client, service: Service::Cmap, pid: 9 });
+        for _ in 0..3 {
+            let set = cmap::Request::Set { key: "runtime.force_gather".to_owned(), value: Value::text("yes") };
+            cluster.feed(last, Call::Request { client, request: Request::Control(Box::new(set.into())) });
+            cluster.run(500);
+        }
+        assert_eq!((rings(&cluster), health(&mut cluster).membership), (before + 3, None));
+        for _ in 0..3 {
+            let Shared { ring, outputs, .. } = &mut cluster.nodes.get_mut(&last).expect("a running node").shared;
+            ring.form_new_ring(cluster.now, outputs);
+            cluster.feed(last, Input::Tick);
+            cluster.run(500);
+        }
+        assert!(health(&mut cluster).membership.is_some());
+    }
 }

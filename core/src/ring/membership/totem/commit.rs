@@ -199,9 +199,8 @@ impl Membership {
             outputs.push_back(Observation::Departure { node, reason: Departure::NoData, detail }.into());
         }
         let failed = self.leaves.finish(&left);
-        if failed.is_some() || (left.is_empty() && has_same_members) {
-            self.disruptions.record(&left, &env.config, env.now);
-        }
+        let lost = failed.is_some().then_some(&left[..]);
+        self.disruptions.on_install(lost, left.is_empty() && has_same_members, &env.config, env.now);
         if let Some(line) = failed {
             log(outputs, LogLevel::Notice, line);
         }
@@ -239,6 +238,7 @@ impl Membership {
             return;
         }
         self.state = State::Settled;
+        self.disruptions.on_synchronized(&env.config, env.now);
         let former = self.monitor.leases.on_synchronized();
         if let Some(terms) = self.monitor.leases.terms {
             self.dismiss(former, terms, env);
