@@ -383,6 +383,10 @@ impl Node {
         run.frames().for_each(|frame| self.statistics.meter.received(frame, waiting, *now));
         ring.set_backpressure(self.flow.is_blocked());
         ring.packets(run, *now, outputs);
+        if ring.membership().is_singleton() {
+            // A token that arrives now is a late one of an earlier ring.
+            self.statistics.meter.forget_token();
+        }
         if let Some(version) = ring.membership().newer_config() {
             self.control
                 .call(&mut self.shared, |registry, context| registry.cmap_mut().refuse_version(version, context));
@@ -524,6 +528,7 @@ impl Node {
             self.sync.start(change, &self.control.registry);
             self.advance_sync();
             if change.members.len() == 1 {
+                self.statistics.meter.forget_token();
                 self.control.resend_undelivered(&mut self.shared);
             }
         }

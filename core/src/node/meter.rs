@@ -64,6 +64,11 @@ impl Meter {
         }
     }
 
+    /// Forgets the last token, so that a period without a token counts neither as a wait nor as a rotation.
+    pub fn forget_token(&mut self) {
+        self.arrived = None;
+    }
+
     /// Restarts the moving averages.
     pub fn restart_averages(&mut self) {
         (self.rotation, self.hold, self.waiting) = (Span(0), Span(0), 0);

@@ -25,7 +25,7 @@ pub struct Stats {
     pub token_rotation: Span,
     /// Moving average of the time that this node holds the token.
     pub token_hold: Span,
-    /// Time since the last token arrived; zero before the first.
+    /// Time since the last token arrived; zero before the first, and on a ring of one, which has no token.
     pub since_token: Span,
     /// Moving average of the number of frames that wait in the send queue when the token arrives.
     pub backlog: u32,

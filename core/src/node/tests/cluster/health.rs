@@ -170,3 +170,25 @@ fn rings_that_an_operator_forces_leave_the_membership_stable_unlike_unplanned_on
         assert!(health(&mut cluster).membership.is_some());
     }
 }
+
+#[test]
+fn a_node_that_is_left_alone_waits_for_no_token() {
+    let mut cluster = Cluster::new(&[1, 2]);
+    cluster.run(1000);
+    while !cluster.wire.front().is_some_and(|(_, to, frame)| *to == 1 && frame[3] == FrameType::Token as u8) {
+        cluster.run_for(DELAY);
+    }
+    let late = Input::Packet { bytes: cluster.wire[0].2.clone() };
+    cluster.nodes.remove(&2);
+    cluster.run(2000);
+    assert!(cluster.nodes[&1].stats().since_token > Span::from_millis(1000));
+    for input in [Input::Tick, late] {
+        cluster.feed(1, input);
+        cluster.run(60_000);
+        assert_eq!((cluster.members(1), cluster.nodes[&1].stats().since_token), (vec![1], Span(0)));
+    }
+    cluster.start(2, &[1, 2]);
+    cluster.run(1000);
+    assert_eq!(cluster.members(1), [1, 2]);
+    assert!(cluster.nodes[&1].stats().token_rotation < Span::from_millis(200), "the time alone is no rotation");
+}
