@@ -13,9 +13,10 @@ pub(super) const STEP: u64 = 4;
 const USUAL: u64 = 1 << 48;
 /// Above `USUAL`, one join raises a node's number by at most this much.
 const LEAP: u64 = 1 << 20;
-/// The highest number that a node accepts from its ring id file. Other nodes catch up with it within a minute: that
-/// takes about 1024 joins, which are 50 ms apart by default.
-const STORED_MAX: u64 = USUAL + (LEAP << 10);
+/// The highest number that a node accepts from its ring id file. The other nodes, of any release, must catch up with it
+/// within one attempt to merge. A leased ring reads joins only during such an attempt, and waits longer after each
+/// one that fails, so a node that is many steps ahead would stay outside.
+const STORED_MAX: u64 = USUAL + 4 * LEAP;
 /// Joins and commit tokens with a higher number than this are ignored.
 pub(super) const MAX: u64 = 1 << 56;
 

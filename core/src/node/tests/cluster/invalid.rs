@@ -154,6 +154,23 @@ fn a_commit_token_cannot_exhaust_the_ring_sequence_numbers() {
     assert!((1..=3).all(|id| cluster.members(id) == [1, 2, 3]));
 }
 
+/// Node 1 would represent the merged ring, and node 3 would not.
+#[test]
+fn a_node_joins_soon_whatever_ring_sequence_number_it_has_stored() {
+    let candidates = (18..=30).map(|bits| (1 << 48) + (1 << bits) - 8);
+    let highest = candidates.filter(|seq| crate::ring::number::may_be_stored(*seq)).max().expect("one is accepted");
+    for (id, seq) in [(1, highest), (2, highest), (3, highest), (3, (1 << 48) + (1 << 30) - 8)] {
+        let mut cluster = Cluster::new(&[1, 2, 3]);
+        cluster.run(1000);
+        cluster.feed(id, Input::Stop);
+        cluster.run(1000);
+        cluster.stored.insert(id, seq);
+        cluster.start(id, &[1, 2, 3]);
+        cluster.run(5000);
+        assert!((1..=3).all(|id| cluster.members(id) == [1, 2, 3]), "node {id} has stored {seq}");
+    }
+}
+
 /// One node receives a corrupt synchronization message, so its synchronization would never end without a new ring.
 #[test]
 fn a_stalled_synchronization_is_restarted() {
