@@ -349,8 +349,9 @@ impl Snapshot {
             packets_resent: rate(now.packets_resent, then.packets_resent),
             tokens: rate(now.tokens, then.tokens),
         });
+        let earlier: BTreeMap<u32, &Client> = before.clients.iter().map(|client| (client.pid, client)).collect();
         for client in &mut self.clients {
-            let then = before.clients.iter().find(|other| other.pid == client.pid);
+            let then = earlier.get(&client.pid);
             // A client that is not in the previous snapshot has connected since, so it starts from zero.
             let (requests, events) = then.map_or((0, 0), |then| (then.requests, then.events));
             client.requests_per_second = rate(client.requests, requests);

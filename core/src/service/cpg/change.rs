@@ -81,7 +81,6 @@ impl Cpg {
         let own: Vec<(u32, GroupName)> = self
             .groups
             .processes()
-            .iter()
             .filter(|process| process.node == self.me)
             .map(|process| (process.pid, self.groups.get(process.group).name))
             .collect();
@@ -132,7 +131,7 @@ impl Cpg {
             return;
         }
         let mut lost: BTreeMap<_, (GroupIndex, Vec<CpgMember>)> = BTreeMap::new();
-        for process in self.groups.processes().iter().filter(|process| down.contains(&process.node)) {
+        for process in self.groups.processes().filter(|process| down.contains(&process.node)) {
             let name = self.groups.get(process.group).name;
             let left = &mut lost.entry(name).or_insert((process.group, Vec::new())).1;
             left.push(listed((process.node, process.pid), REASON_NODEDOWN));
@@ -168,7 +167,7 @@ impl Cpg {
         // With many thousands of processes, a linear search for each one would stall the node.
         let reported: BTreeSet<_> = reported.iter().copied().collect();
         let mut gone = Vec::new();
-        for process in self.groups.processes().iter().filter(|process| process.node != self.me) {
+        for process in self.groups.processes().filter(|process| process.node != self.me) {
             let group = self.groups.get(process.group).name;
             if !reported.contains(&(process.node, process.pid, group)) {
                 gone.push((process.group, listed((process.node, process.pid), REASON_PROCDOWN)));

@@ -1,8 +1,8 @@
 //! The table of cpg groups: their member processes, which are the same on all nodes, and their local clients.
 //!
 //! A group keeps its index in the table while it is in use, so that sending a message needs no lookup by name. All
-//! processes are also kept in one list, sorted by node and pid, which determines the order in which clients iterate
-//! over them.
+//! processes are also kept in one index, sorted by node and pid, which determines the order in which clients iterate
+//! over them. A membership change may add or remove thousands of them, so no operation on one visits the others.
 
 use std::collections::BTreeMap;
 
@@ -56,8 +56,13 @@ pub struct Groups {
     by_name: BTreeMap<GroupName, GroupIndex>,
     table: Vec<Group>,
     unused: Vec<GroupIndex>,
-    /// Sorted by node and pid. The entries of a process that is in several groups are in the order of joining.
-    processes: Vec<Process>,
+    /// The group of each membership, by node, pid and serial number of the join.
+    processes: BTreeMap<(NodeId, u32, u64), GroupIndex>,
+    /// The serial number under which each membership is in `processes`.
+    serials: BTreeMap<(NodeId, u32, GroupIndex), u64>,
+    last_serial: u64,
+    /// The number of memberships of each node that has any.
+    counts: BTreeMap<NodeId, usize>,
 }
 
 /// The maximum number of group memberships that are recorded for one remote node. It is far above real use, and keeps a
@@ -87,16 +92,15 @@ impl Groups {
         self.by_name.keys()
     }
 
-    /// All processes of all groups.
-    pub fn processes(&self) -> &[Process] {
-        &self.processes
+    /// All processes of all groups, sorted by node and pid. The entries of a process that is in several groups are in
+    /// the order of joining.
+    pub fn processes(&self) -> impl DoubleEndedIterator<Item = Process> + '_ {
+        self.processes.iter().map(|(&(node, pid, _), &group)| Process { node, pid, group })
     }
 
     /// Whether a node has fewer than [`PROCESSES_MAX`] memberships.
     pub fn has_room(&self, node: NodeId) -> bool {
-        let first = self.processes.partition_point(|process| process.node < node);
-        let end = self.processes.partition_point(|process| process.node <= node);
-        end - first < PROCESSES_MAX
+        self.counts.get(&node).is_none_or(|count| *count < PROCESSES_MAX)
     }
 
     /// The index of a group, which is created if necessary. The caller must then attach a client or insert a process.
@@ -137,8 +141,10 @@ impl Groups {
         let members = &mut self.get_mut(index).members;
         let Err(at) = members.binary_search(&(node, pid)) else { return false };
         members.insert(at, (node, pid));
-        let at = self.processes.partition_point(|process| (process.node, process.pid) <= (node, pid));
-        self.processes.insert(at, Process { node, pid, group: index });
+        self.last_serial += 1;
+        self.processes.insert((node, pid, self.last_serial), index);
+        self.serials.insert((node, pid, index), self.last_serial);
+        *self.counts.entry(node).or_default() += 1;
         true
     }
 
@@ -147,8 +153,13 @@ impl Groups {
         let members = &mut self.get_mut(index).members;
         let Ok(at) = members.binary_search(&(node, pid)) else { return };
         members.remove(at);
-        let same = |process: &Process| process.group == index && process.node == node && process.pid == pid;
-        self.processes.retain(|process| !same(process));
+        let serial = self.serials.remove(&(node, pid, index)).expect("each member must have a serial number");
+        self.processes.remove(&(node, pid, serial));
+        let count = self.counts.get_mut(&node).expect("each member must be counted");
+        *count -= 1;
+        if *count == 0 {
+            self.counts.remove(&node);
+        }
     }
 
     /// Adds a local client to a group.

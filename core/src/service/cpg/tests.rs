@@ -13,10 +13,10 @@ fn the_processes_of_a_remote_node_are_limited() {
     let join = |pid| Membership { group, pid, reason: 0 };
     let many = PROCESSES_MAX as u32 + 9;
     (0..many).for_each(|pid| cpg.on_join(NodeId(2), &join(pid), &mut outputs));
-    assert_eq!(cpg.groups.processes().len(), PROCESSES_MAX);
+    assert_eq!(cpg.groups.processes().count(), PROCESSES_MAX);
     // The limit applies to each remote node separately, so node 3 can still add a process. So can the local node 1.
     [1, 3].iter().for_each(|node| cpg.on_join(NodeId(*node), &join(7), &mut outputs));
-    assert_eq!(cpg.groups.processes().len(), PROCESSES_MAX + 2);
+    assert_eq!(cpg.groups.processes().count(), PROCESSES_MAX + 2);
     // The limit also applies to the processes that a node reports in its joinlists.
     let list: Vec<_> = (0..many).map(|pid| (pid, group)).collect();
     list.chunks(4096).for_each(|part| cpg.on_joinlist(NodeId(2), part.to_vec()));
