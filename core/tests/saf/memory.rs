@@ -8,7 +8,7 @@ use evensong_proto::saf::{Blob, Request, FOREVER};
 use evensong_proto::Status;
 
 use crate::fuzz::ops::*;
-use crate::fuzz::rig::{Reply, Rig};
+use crate::fuzz::rig::{Reply, Rig, CLIENT};
 use crate::{ask, bad, call, data, locked, succeed, LockStatus};
 
 /// With this much memory, the limits are 1/128 of the full ones, so all checkpoints together may have 2 MiB. The node
@@ -110,4 +110,32 @@ fn the_request_limit_lets_the_smallest_node_hold_one_request_of_each_member() {
     let mut overwrite = |size| call(&mut rig, 1, write(&[("s", 0, &"x".repeat(size))]));
     assert_eq!(overwrite(700 << 10), Ok(None));
     assert_eq!(overwrite(1 << 20), Err(Status::NoResources));
+}
+
+/// The replica has 7 MiB, and the requests together have 5.3 MiB. Both at once would make every node withdraw.
+#[test]
+fn large_requests_of_all_nodes_wait_for_each_other_and_no_node_withdraws() {
+    let all = Vec::from_iter(0..27);
+    let mut rig = Rig::with_memory(&[None; 27]);
+    rig.message_size = 8000;
+    prepare(&mut rig, &all);
+    assert_eq!(grow(&mut rig, 0, 7), Ok(None));
+    for &at in &all {
+        rig.nodes[at].config.saf.memory = SMALL;
+        rig.with(at, |saf, context| saf.on_reconfigure(context));
+    }
+    rig.run(0);
+    for interrupts in [false, true] {
+        let op = write(&[("s", 0, &"x".repeat(200 << 10))]);
+        all.iter().for_each(|at| rig.request(*at, CLIENT, Request::Call { op: op.clone() }));
+        if interrupts {
+            (0..10).for_each(|_| assert!(rig.rotate(&mut |_| ())));
+            rig.form(&all, None);
+        }
+        rig.run(0);
+        for node in &mut rig.nodes {
+            assert_ne!(node.saf.capabilities(), 0, "a node has withdrawn");
+            assert_eq!(Vec::from_iter(node.replies.drain(..)), [Ok(None)]);
+        }
+    }
 }

@@ -25,7 +25,7 @@ const CORE: &[&str] = &[
 ];
 const SAF: &[&str] = &[
     "id timer data memory rule backlog matching clm",
-    "entries parts offers",
+    "entries parts offers turns",
     "outcome garbage",
     "inbox trackers",
     "local",

@@ -30,6 +30,7 @@ use super::replica::{Replica, Version};
 use super::rule::Rule;
 use super::stream::{RecordAssembler, Records, Undelivered};
 use super::transfer::Transfer;
+use super::turns::Turns;
 use super::wire::{self, Record, LENGTH};
 use super::{evt, merge, splice};
 use crate::service::context::Outgoing;
@@ -69,6 +70,7 @@ struct PerRingState {
     /// limits for which a node has enough memory.
     shares: BTreeMap<NodeId, Share>,
     unsent: Records,
+    turns: Turns,
     /// Whether the transitional configuration that ends this ring has been delivered.
     ending: bool,
     /// The value of `Engine::quorate` that this node last reported to the participants. It is `None` before the first
@@ -249,7 +251,14 @@ impl Engine {
     pub fn has_output(&self) -> bool {
         let PerRingState { phase, unsent, ending, .. } = &self.epoch;
         let transfers = matches!(phase, Phase::Transferring(transfer) if transfer.has_output(self.local.node));
-        !ending && (transfers || unsent.bytes() > 0)
+        !ending && (transfers || unsent.bytes() > 0 && !self.awaits_turn())
+    }
+
+    /// Whether the rest of a large record must wait for those of other nodes. A transfer has only one sender at a time.
+    fn awaits_turn(&self) -> bool {
+        let PerRingState { turns, unsent, participants, .. } = &self.epoch;
+        let is_begun = unsent.begun() > 0 && self.is_serving();
+        is_begun && !turns.allows(self.local.node, unsent.begun(), self.lowest_share(), participants.len())
     }
 
     /// The next message, with about `size` bytes at most.
@@ -259,11 +268,14 @@ impl Engine {
         if !self.has_output() {
             return None;
         }
-        let PerRingState { phase, unsent, ring, .. } = &mut self.epoch;
+        let PerRingState { phase, unsent, ring, turns, .. } = &mut self.epoch;
         if let (Phase::Transferring(transfer), 0) = (phase, unsent.bytes()) {
             unsent.push(transfer.encode(&self.replica, size, self.local.now.0).into());
         }
-        unsent.cut(*ring, size + SLACK)
+        let before = unsent.bytes();
+        let message = unsent.cut(*ring, size + SLACK);
+        turns.on_sent(before - unsent.bytes());
+        message
     }
 
     /// Handles a message from the ring. A malformed record is skipped.
@@ -272,8 +284,18 @@ impl Engine {
             return Ok(());
         };
         let (mut result, before) = (Ok(()), self.held());
+        if origin == self.local.node {
+            self.epoch.turns.on_returned(input.len());
+        }
         while let Some(stream) = self.epoch.participants.get_mut(&origin) {
-            let Some(bytes) = stream.next(&mut input, message.order)? else { break };
+            let Some(next) = stream.next(&mut input, message.order).transpose() else {
+                if let Some(length) = stream.expected(message.order) {
+                    self.epoch.turns.on_part(origin, length);
+                }
+                break;
+            };
+            self.epoch.turns.on_end(origin);
+            let bytes = next?;
             match Record::decode(&bytes[LENGTH..], message.order) {
                 Ok((record, tail)) => self.receive(origin, record, tail),
                 Err(error) => result = Err(error),

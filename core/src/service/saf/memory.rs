@@ -54,9 +54,10 @@ impl Share {
         full / STEPS as usize * self.0 as usize
     }
 
-    /// The largest request. Each of the `participants` may have one in flight, and decoding copies it once more. With
-    /// the full share, the limit is [`REQUEST_MAX`] for any number of participants. docs/SAF.md gives the formula and
-    /// an example under "Memory".
+    /// The largest request. With the full share, it is [`REQUEST_MAX`] for any number of `participants`, because they
+    /// take turns with large requests (see `turns`). Below that share it also leaves room for one request of each, and
+    /// for the copy that decoding makes, because releases up to 0.4.0 do not wait for their turn. docs/SAF.md gives the
+    /// formula and an example under "Memory".
     pub fn request_max(self, participants: usize) -> usize {
         let each = if self == Share::default() { REQUEST_MAX } else { self.of(768 << 20) / (participants + 1) };
         self.of(256 << 20).min(each).min(REQUEST_MAX)

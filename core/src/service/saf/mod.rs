@@ -43,6 +43,7 @@ mod stream;
 mod timer;
 mod trackers;
 mod transfer;
+mod turns;
 mod wire;
 
 use std::collections::VecDeque;

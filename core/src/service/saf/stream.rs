@@ -24,11 +24,18 @@ pub fn append(buffer: &mut Vec<u8>, bytes: &[u8]) {
 pub struct Records {
     queue: VecDeque<Bytes>,
     bytes: usize,
+    /// The bytes that have been cut from the first element of `queue`.
+    begun: usize,
 }
 
 impl Records {
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// How many bytes of the next record have been taken already.
+    pub fn begun(&self) -> usize {
+        self.begun
     }
 
     pub fn push(&mut self, records: Bytes) {
@@ -55,8 +62,10 @@ impl Records {
                 out.extend_from_slice(&first[..len]);
                 first.advance(len);
                 left -= len;
+                self.begun += len;
                 if first.is_empty() {
                     self.queue.pop_front();
+                    self.begun = 0;
                 }
             }
         }))
@@ -109,10 +118,15 @@ impl RecordAssembler {
         self.0.len() as u64
     }
 
+    /// The full size of the incomplete record, once its length field has arrived.
+    pub fn expected(&self, order: Order) -> Option<usize> {
+        record_size(&self.0, order)
+    }
+
     /// Consumes `input` up to the end of the next record, which is returned with its length field. Returns `None` if
     /// `input` ends before that record does.
     pub fn next<'a>(&mut self, input: &mut &'a [u8], order: Order) -> Result<Option<Cow<'a, [u8]>>, DecodeError> {
-        let size = |bytes: &[u8]| bytes.first_chunk().map(|len| LENGTH.saturating_add(order.u32(*len) as usize));
+        let size = |bytes: &[u8]| record_size(bytes, order);
         if self.0.is_empty() {
             if let Some((record, rest)) = size(input).and_then(|size| input.split_at_checked(size)) {
                 *input = rest;
@@ -134,4 +148,9 @@ impl RecordAssembler {
         }
         Ok(None)
     }
+}
+
+/// The size, with the length field, of the record that starts with `bytes`.
+fn record_size(bytes: &[u8], order: Order) -> Option<usize> {
+    bytes.first_chunk().map(|len| LENGTH.saturating_add(order.u32(*len) as usize))
 }
