@@ -23,8 +23,12 @@ pub const SECRET_KEY: &str = "totem.key";
 /// Key that lists loopback addresses whose packets knet drops. The sandbox (a local trial cluster) uses it to partition
 /// its nodes.
 pub const DROP_FROM_KEY: &str = "runtime.sandbox.drop_from";
-/// The memory limit of a map: its names and values, plus `ENTRY_COST` for each entry.
+/// The size up to which clients can fill a map: its names and values, plus `ENTRY_COST` for each entry.
 const BYTES_MAX: usize = 64 << 20;
+/// The further bytes that only the daemon can use, so that clients cannot crowd out its keys or a reload.
+const RESERVE: usize = 16 << 20;
+/// The maximum number of the daemon's rejected keys that a map remembers.
+const DROPPED_MAX: usize = 16;
 /// The approximate overhead of an entry, in bytes.
 const ENTRY_COST: usize = 64;
 
@@ -41,6 +45,19 @@ pub enum Refused {
     NotANumber,
     /// The map is full.
     Full,
+}
+
+impl Refused {
+    /// The reason as a clause, for operators.
+    pub fn reason(self) -> &'static str {
+        match self {
+            Refused::Name => "its name is invalid",
+            Refused::Value => "its value is too long",
+            Refused::NotFound => "it does not exist",
+            Refused::NotANumber => "its value is not an integer",
+            Refused::Full => "the map is full",
+        }
+    }
 }
 
 /// One change of a key.
@@ -60,6 +77,8 @@ pub struct Map {
     entries: BTreeMap<String, Value>,
     changes: Vec<Change>,
     bytes: usize,
+    /// The daemon's keys whose latest value was rejected.
+    dropped: BTreeMap<String, Refused>,
 }
 
 /// Whether a name can be a key.
@@ -74,8 +93,37 @@ impl Map {
         self.entries.get(key)
     }
 
-    /// Sets a key. Setting its current value again records no change.
+    /// Sets a key for a client. Setting its current value again records no change.
     pub fn set(&mut self, key: &str, value: Value) -> Result<(), Refused> {
+        self.store(key, value, BYTES_MAX)
+    }
+
+    /// Sets a key for the daemon, which may use the reserve. [`Map::dropped`] reports a failure.
+    pub fn put(&mut self, key: &str, value: Value) {
+        let _reported = self.try_put(key, value);
+    }
+
+    /// Like [`Map::put`], for a caller that must also know of a failure itself.
+    pub fn try_put(&mut self, key: &str, value: Value) -> Result<(), Refused> {
+        let result = self.store(key, value, BYTES_MAX + RESERVE);
+        self.dropped.remove(key);
+        if let (Err(refused), true) = (result, self.dropped.len() < DROPPED_MAX) {
+            self.dropped.insert(key.to_owned(), refused);
+        }
+        result
+    }
+
+    /// A key that the daemon has failed to set, and has neither set nor removed since.
+    pub fn dropped(&self) -> Option<(&str, Refused)> {
+        self.dropped.first_key_value().map(|(key, refused)| (key.as_str(), *refused))
+    }
+
+    /// Whether a client could no longer add a key of the largest size.
+    pub fn is_full(&self) -> bool {
+        self.bytes + NAME_MAX + VALUE_MAX + ENTRY_COST > BYTES_MAX
+    }
+
+    fn store(&mut self, key: &str, value: Value, limit: usize) -> Result<(), Refused> {
         if value.bytes().len() > VALUE_MAX {
             return Err(Refused::Value);
         }
@@ -86,7 +134,7 @@ impl Map {
                 let old_len = stored.bytes().len();
                 // An existing key accepts a small value even in a full map, so that services can keep their state keys
                 // current.
-                if new_len > old_len.max(ENTRY_COST) && self.bytes - old_len + new_len > BYTES_MAX {
+                if new_len > old_len.max(ENTRY_COST) && self.bytes - old_len + new_len > limit {
                     return Err(Refused::Full);
                 }
                 let old = std::mem::replace(stored, value.clone());
@@ -96,7 +144,7 @@ impl Map {
             None if !is_name(key) => return Err(Refused::Name),
             None => {
                 let cost = key.len() + new_len + ENTRY_COST;
-                if self.bytes + cost > BYTES_MAX {
+                if self.bytes + cost > limit {
                     return Err(Refused::Full);
                 }
                 self.bytes += cost;
@@ -115,20 +163,25 @@ impl Map {
         }
     }
 
-    /// Deletes a key.
+    /// Deletes a key, which must exist.
     pub fn delete(&mut self, key: &str) -> Result<(), Refused> {
-        let old = self.entries.remove(key).ok_or(Refused::NotFound)?;
+        self.get(key).ok_or(Refused::NotFound)?;
+        self.remove(key);
+        Ok(())
+    }
+
+    /// Deletes a key if it exists.
+    pub fn remove(&mut self, key: &str) {
+        self.dropped.remove(key);
+        let Some(old) = self.entries.remove(key) else { return };
         self.bytes -= key.len() + old.bytes().len() + ENTRY_COST;
         self.changes.push(Change { key: key.to_owned(), old: Some(old), new: None });
-        Ok(())
     }
 
     /// Deletes all keys that start with `prefix`.
     pub fn delete_all(&mut self, prefix: &str) {
         while let Some(key) = self.next(prefix, None).map(|(key, _)| key.to_owned()) {
-            if self.delete(&key).is_err() {
-                return;
-            }
+            self.remove(&key);
         }
     }
 

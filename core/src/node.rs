@@ -39,7 +39,7 @@ use self::statistics::Statistics;
 use crate::config::NodeConfig;
 use crate::flow::wire::FlowMessage;
 use crate::flow::{self, Flow, ReaderState};
-use crate::health::Standing;
+use crate::health::{Report, Standing};
 use crate::input::Input;
 use crate::map::Map;
 use crate::observation::Observation;
@@ -149,7 +149,7 @@ impl Node {
             }
             Input::EndOfPass { active } => return flow.end_pass(active, &multicast.environment(shared)),
             Input::CheckHealth => {
-                let report = Box::new(self.monitor().report());
+                let report = Box::new(self.report());
                 return self.shared.outputs.push_back(Output::Health(report));
             }
             Input::Start => {
@@ -161,6 +161,7 @@ impl Node {
             Input::Tick => self.tick(),
             Input::Packet { bytes } => self.on_packets(&bytes.into()),
             Input::Packets { run } => self.on_packets(&run),
+            // `reconfigure` logs a rejection, and no caller waits for the result.
             Input::Reconfigure(config) => _ = control.reconfigure(*config, shared),
             Input::Connect { client, service, pid } => {
                 flow.connect(client, pid);
@@ -176,7 +177,8 @@ impl Node {
                 control.call_each(shared, |service, context| service.disconnect(client, context));
                 multicast.disconnect(client, shared);
             }
-            Input::Map(edits) => control.call(shared, |_, context| context.maps.edit(&edits)),
+            // No caller waits for the result, and the health report names a rejected key.
+            Input::Map(edits) => _ = control.call(shared, |_, context| context.maps.edit(&edits)),
             Input::Links(links) => control.set_links(links, shared),
             Input::SocketBuffers { receive, send } => shared.ring.set_socket_buffers(receive, send),
             Input::DatagramPayload(bytes) => shared.ring.set_datagram_payload(bytes),
@@ -349,13 +351,19 @@ impl Node {
 
     fn update_health_keys(&mut self, prefix: &str) {
         if stats::health::overlaps(prefix) {
-            let report = self.monitor().report();
+            let report = self.report();
             statistics::set_keys(&mut self.control.maps, stats::health::keys(report));
         }
         if stats::membership::overlaps(prefix) {
             let (timeout, standings) = (self.failure_timeout(), self.standings());
             stats::membership::show(&mut self.control.maps.stats, timeout, &standings);
         }
+    }
+
+    fn report(&mut self) -> Report {
+        let mut refusals = self.control.refusals();
+        refusals.extend(self.multicast.cpg.refusals().chain(self.shared.refusal()));
+        self.monitor().report(refusals)
     }
 
     #[inline]
@@ -456,7 +464,9 @@ impl Node {
         let held = self.multicast.frames.hold(found);
         self.flow.on_message(|| self.shared.negotiation.supports(origin, capability::BACKPRESSURE));
         if let Some(bytes) = self.multicast.deliver_cpg(origin, order, held, &mut self.shared) {
-            self.shared.counters.bad_messages += u64::from(self.route(origin, order, &bytes, held).is_err());
+            if self.route(origin, order, &bytes, held).is_err() {
+                self.shared.on_malformed(origin);
+            }
         }
     }
 

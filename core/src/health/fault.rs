@@ -2,6 +2,7 @@
 
 use evensong_proto::ids::NodeId;
 
+use super::Refusal;
 use crate::config::DataPath;
 use crate::time::Span;
 
@@ -77,6 +78,8 @@ pub enum Fault {
         /// That client's process.
         pid: u32,
     },
+    /// A service refuses or drops work.
+    Refusal(Refusal),
 }
 
 /// A fault as text for operators.
@@ -99,6 +102,7 @@ impl Fault {
             | Fault::NotInstalled(_)
             | Fault::Withheld(_)
             | Fault::OwnProbation(_) => &[],
+            Fault::Refusal(refusal) => refusal.nodes(),
             Fault::NotReceiving { node, .. } | Fault::Blocked { node, .. } => std::slice::from_ref(node),
             Fault::Unresponsive { nodes, .. }
             | Fault::AwaitsReturn { nodes, .. }
@@ -159,15 +163,10 @@ impl Fault {
                 "Service synchronization is waiting for the quorum device".to_owned(),
                 "Check corosync-qdevice and its server; the wait ends after quorum.device.sync_timeout",
             ),
-            Fault::Unstable { count, within, last_lost } => {
-                let lost =
-                    if last_lost.is_empty() { String::new() } else { format!(", last losing {}", nodes(last_lost)) };
-                let seconds = seconds(*within);
-                (
-                    format!("Membership is unstable: the ring re-formed {count} times in {seconds} s{lost}"),
-                    "Check for packet loss, a flapping link, and overloaded or crashing nodes, or raise totem.token",
-                )
-            }
+            Fault::Unstable { count, within, last_lost } => (
+                instability(*count, *within, last_lost),
+                "Check for packet loss, a flapping link, and overloaded or crashing nodes, or raise totem.token",
+            ),
             Fault::PartialConnectivity(excluded) | Fault::NotAdmitted(excluded) => (
                 format!("The ring formed without {} for lack of two-way connectivity", nodes(excluded)),
                 "Check firewalls and routes between every pair of nodes, and that all have the same nodelist",
@@ -182,9 +181,15 @@ impl Fault {
                     "Check whether that process hangs; see evensong.reader_backlog_soft and reader_timeout_ms",
                 )
             }
+            Fault::Refusal(refusal) => refusal.describe(),
         };
         Diagnosis { fault: self, what, advice }
     }
+}
+
+fn instability(count: u32, within: Span, last_lost: &[NodeId]) -> String {
+    let lost = if last_lost.is_empty() { String::new() } else { format!(", last losing {}", nodes(last_lost)) };
+    format!("Membership is unstable: the ring re-formed {count} times in {} s{lost}", seconds(within))
 }
 
 fn seconds(time: Span) -> u64 {

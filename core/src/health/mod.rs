@@ -5,11 +5,13 @@
 
 mod disruptions;
 mod fault;
+mod refusal;
 
 use evensong_proto::ids::NodeId;
 
 pub use self::disruptions::Disruptions;
 pub use self::fault::{Diagnosis, Fault};
+pub use self::refusal::Refusal;
 use crate::config::TotemConfig;
 use crate::time::{Instant, Span};
 
@@ -44,6 +46,8 @@ pub struct Report {
     pub quorum: Option<Diagnosis>,
     /// A group under backpressure.
     pub group: Option<Diagnosis>,
+    /// Why services refuse or drop work. The fault of each is a [`Fault::Refusal`].
+    pub services: Vec<Diagnosis>,
 }
 
 /// One node's failure history: the stalls (periods without delivery) that it has caused, or its probation.

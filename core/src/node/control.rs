@@ -7,6 +7,7 @@ use evensong_proto::ids::{ClientId, NodeId};
 use super::shared::Shared;
 use super::traffic;
 use crate::config::NodeConfig;
+use crate::health::Refusal;
 use crate::links::Link;
 use crate::output::{LogLevel, Output};
 use crate::seq::Seq;
@@ -170,6 +171,11 @@ impl Control {
         self.registry.deadline().into_iter().chain(self.bulk_due.then_some(now)).min()
     }
 
+    /// Why the services or their maps refuse or drop work.
+    pub fn refusals(&mut self) -> Vec<Refusal> {
+        self.registry.refusals().into_iter().chain(self.maps.refusals()).collect()
+    }
+
     /// Executes a client's request, and replies unless the service will do so later.
     pub fn execute(&mut self, client: ClientId, request: ControlRequest, shared: &mut Shared) {
         match self.call(shared, |registry, context| registry.request(client, request, context)) {
@@ -193,7 +199,7 @@ impl Control {
     /// Delivers a message that never left this node.
     pub fn deliver_own(&mut self, message: &Outgoing, shared: &mut Shared) {
         if message.as_incoming().is_none_or(|message| self.deliver(shared.config.node, &message, shared).is_err()) {
-            shared.counters.bad_messages += 1;
+            shared.on_malformed(shared.config.node);
         }
     }
 

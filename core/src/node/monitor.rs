@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::service_sync::ServiceSync;
 use crate::config::NodeConfig;
 use crate::flow::Flow;
-use crate::health::{membership_change_time, Alarm, Delivery, Diagnosis, Fault, Notice, Report};
+use crate::health::{membership_change_time, Alarm, Delivery, Diagnosis, Fault, Notice, Refusal, Report};
 use crate::observation::Observation;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::{is_overdue, Ring};
@@ -70,8 +70,8 @@ impl Monitor<'_> {
         }
     }
 
-    /// Checks, and returns all current faults.
-    pub fn report(&mut self) -> Report {
+    /// Checks, and returns all current faults, which include the services' `refusals`.
+    pub fn report(&mut self, refusals: Vec<Refusal>) -> Report {
         self.check();
         Report {
             delivery: match &self.state.interrupted {
@@ -85,6 +85,7 @@ impl Monitor<'_> {
             exclusion: self.ring.membership().exclusion(self.now).map(|it| self.diagnose(it)),
             quorum: self.ring.membership().withholding(self.now).map(|it| self.diagnose(it)),
             group: self.blocked_group(),
+            services: refusals.into_iter().map(|refusal| self.diagnose(Fault::Refusal(refusal))).collect(),
         }
     }
 

@@ -2,17 +2,21 @@
 
 use std::collections::VecDeque;
 
-use evensong_proto::ids::ClientId;
+use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{Reply, ReplyBody, Status};
 
 use super::budget::DeliveryBudget;
 use super::negotiation::Negotiation;
 use super::traffic::{self, Traffic};
 use crate::config::NodeConfig;
+use crate::health::Refusal;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::Ring;
 use crate::service::Message;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
+
+/// How long a malformed message shows in the health report.
+const MALFORMED_SHOWN: Span = Span::from_millis(60_000);
 
 /// Counts of dropped messages and frames by reason, since the node was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,6 +46,8 @@ pub struct Shared {
     pub now: Instant,
     pub traffic: Traffic,
     pub counters: Counters,
+    /// The sender of the latest malformed message, and the time of its delivery.
+    malformed: Option<(NodeId, Instant)>,
 }
 
 impl Shared {
@@ -55,6 +61,7 @@ impl Shared {
             now: Instant(0),
             traffic: Traffic::default(),
             counters: Counters::default(),
+            malformed: None,
             config,
         }
     }
@@ -65,6 +72,18 @@ impl Shared {
 
     pub fn log(&mut self, level: LogLevel, subsystem: &'static str, text: String) {
         self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem, text })));
+    }
+
+    /// Records that a message of `origin` was dropped, because it could not be decoded.
+    #[cold]
+    pub fn on_malformed(&mut self, origin: NodeId) {
+        self.counters.bad_messages += 1;
+        self.malformed = Some((origin, self.now));
+    }
+
+    /// Reports a recent malformed message.
+    pub fn refusal(&self) -> Option<Refusal> {
+        self.malformed.filter(|(_, at)| self.now.since(*at) < MALFORMED_SHOWN).map(|(node, _)| Refusal::Malformed(node))
     }
 
     /// Sends a message of service synchronization, ahead of the messages in the client queue.

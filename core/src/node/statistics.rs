@@ -77,7 +77,6 @@ pub fn keys_read_by(request: &Request) -> Option<&str> {
 /// Sets keys of the statistics map.
 pub fn set_keys(maps: &mut Maps, keys: impl IntoIterator<Item = (String, Value)>) {
     for (key, value) in keys {
-        // Fails only when the map is full.
-        let _full = maps.stats.set(&key, value);
+        maps.stats.put(&key, value);
     }
 }

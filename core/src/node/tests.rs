@@ -8,6 +8,7 @@ mod cmap;
 mod cpg;
 mod evs;
 mod pload;
+mod refusals;
 mod resources;
 
 use std::net::IpAddr;

@@ -63,8 +63,7 @@ impl Traffic {
     /// Creates the keys of each enabled service, under `runtime.services` and `internal_configuration.service`.
     pub fn begin(config: &NodeConfig, map: &mut Map) {
         let mut set = |key: String, value: Value| {
-            // Fails only when the map is full.
-            let _full = map.set(&key, value);
+            map.put(&key, value);
         };
         for entry in ENTRIES.iter().filter(|entry| (entry.enabled)(config)) {
             let (id, Some(name)) = (entry.id, entry.name) else { continue };

@@ -16,9 +16,10 @@ use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::{Reply, ReplyBody, Status, TotemConfchg};
 
 use crate::config::NodeConfig;
+use crate::health::Refusal;
 use crate::input::{MapEdit, Reload};
 use crate::links::Link;
-use crate::map::{Change, Map};
+use crate::map::{Change, Map, Refused};
 use crate::observation::Observation;
 use crate::output::{CryptoPhase, LogEvent, LogLevel, Output};
 use crate::time::Instant;
@@ -61,16 +62,27 @@ pub struct Maps {
 }
 
 impl Maps {
-    /// Applies edits from the daemon. An edit that the map rejects is skipped.
-    pub fn edit(&mut self, edits: &[MapEdit]) {
+    /// Applies edits from the daemon. If a map rejects some, this applies the others and returns the first reason.
+    /// [`Maps::refusals`] then reports the rejected keys.
+    pub fn edit(&mut self, edits: &[MapEdit]) -> Result<(), Refused> {
+        let mut result = Ok(());
         for edit in edits {
-            let _refused = match edit {
-                MapEdit::Set { key, value } => self.config.set(key, value.clone()),
-                MapEdit::Delete { key } => self.config.delete(key),
-                MapEdit::SetStat { key, value } => self.stats.set(key, value.clone()),
-                MapEdit::DeleteStat { key } => self.stats.delete(key),
-            };
+            match edit {
+                MapEdit::Set { key, value } => result = result.and(self.config.try_put(key, value.clone())),
+                MapEdit::Delete { key } => self.config.remove(key),
+                MapEdit::SetStat { key, value } => result = result.and(self.stats.try_put(key, value.clone())),
+                MapEdit::DeleteStat { key } => self.stats.remove(key),
+            }
         }
+        result
+    }
+
+    /// Whether clients can no longer add keys, and the first key that each map has failed to store for the daemon.
+    pub fn refusals(&self) -> impl Iterator<Item = Refusal> + '_ {
+        let dropped = [&self.config, &self.stats].into_iter().filter_map(Map::dropped);
+        let dropped =
+            dropped.map(|(key, refused)| Refusal::KeyDropped { key: key.to_owned(), reason: refused.reason() });
+        self.config.is_full().then_some(Refusal::MapFull).into_iter().chain(dropped)
     }
 }
 
@@ -295,6 +307,11 @@ pub trait ControlService: Any + Debug + Send {
 
     /// A key of the configuration map was changed by a client, a service or the daemon.
     fn on_change(&mut self, _change: &Change, _context: &mut Context<'_>) {}
+
+    /// The lasting reasons for which the service currently refuses or drops work, for the health report.
+    fn refusals(&self) -> Vec<Refusal> {
+        Vec::new()
+    }
 
     /// When [`ControlService::tick`] must be called next.
     fn deadline(&self) -> Option<Instant> {

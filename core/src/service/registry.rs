@@ -16,6 +16,7 @@ use super::context::{Context, ControlService, Demand, Outcome, Outgoing};
 use super::saf::Saf;
 use super::{cfg, pload, quorum, resources, summary, votequorum};
 use crate::config::NodeConfig;
+use crate::health::Refusal;
 use crate::output::LogLevel;
 use crate::time::Instant;
 use crate::wire::service::Incoming;
@@ -248,6 +249,11 @@ impl Registry {
     /// Completes step `id`: all members have passed its barrier.
     pub fn activate(&mut self, id: u32, context: &mut Context<'_>) {
         self.iter_mut().filter(|service| service.in_sync() == Some(id)).for_each(|service| service.activate(context));
+    }
+
+    /// See [`ControlService::refusals`].
+    pub fn refusals(&mut self) -> Vec<Refusal> {
+        self.iter().flat_map(ControlService::refusals).collect()
     }
 
     /// When [`Registry::tick`] must be called next.

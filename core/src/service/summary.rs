@@ -14,6 +14,7 @@ use evensong_proto::ids::NodeId;
 use self::piece::Shared;
 use super::capability::{SERVICE, SUMMARY, SUMMARY_PIECES};
 use super::context::{Context, ControlService, Outgoing, Verdict};
+use crate::health::Refusal;
 use crate::observation::Observation;
 use crate::wire::service::{begin, Incoming, SERVICE_HEADER};
 
@@ -33,6 +34,8 @@ pub struct Summaries {
     in_flight: bool,
     /// The latest summary, until all members have it.
     pending: Option<Vec<u8>>,
+    /// The size of the latest summary, if it was too large to send.
+    oversize: Option<usize>,
     /// The summaries of this ring's members, including this node's.
     shared: BTreeMap<NodeId, Shared>,
 }
@@ -41,7 +44,8 @@ impl Summaries {
     /// Sends a summary as soon as the previous one has been delivered. It replaces any summary that still waits, and is
     /// dropped if it is too large or no other member reads it.
     pub fn publish(&mut self, summary: Vec<u8>, context: &mut Context<'_>) {
-        self.pending = Some(summary).filter(|summary| self.has_audience && summary.len() <= SUMMARY_MAX);
+        self.oversize = Some(summary.len()).filter(|bytes| self.has_audience && *bytes > SUMMARY_MAX);
+        self.pending = Some(summary).filter(|_| self.has_audience && self.oversize.is_none());
         self.send(context);
     }
 
@@ -61,6 +65,10 @@ impl Summaries {
 impl ControlService for Summaries {
     fn capabilities(&self) -> u64 {
         SUMMARY | SUMMARY_PIECES
+    }
+
+    fn refusals(&self) -> Vec<Refusal> {
+        Vec::from_iter(self.oversize.map(Refusal::SummaryTooLarge))
     }
 
     /// Starts afresh on each ring. The daemon responds to `Observation::Synchronized` by publishing a new summary.

@@ -35,7 +35,7 @@ pub fn show(own: NodeId, links: &[Link], map: &mut Map) {
     let has_no_link = |key: &&str| is_stale(&key.replacen(QUALITY, KNET, 1).as_str());
     stale.extend(map.iter(QUALITY).map(|(key, _)| key).filter(has_no_link).map(str::to_owned));
     for key in stale {
-        let _existed = map.delete(&key);
+        map.remove(&key);
     }
     if !has_peers {
         map.delete_all(DROPPED);
@@ -112,8 +112,7 @@ fn node_of(key: &str) -> Option<NodeId> {
 
 fn set(map: &mut Map, prefix: &str, values: Values) {
     for (name, value) in values {
-        // Fails only when the map is full.
-        let _full = map.set(&format!("{prefix}{name}"), value);
+        map.put(&format!("{prefix}{name}"), value);
     }
 }
 

@@ -33,11 +33,10 @@ pub fn show(map: &mut Map, failure_timeout: Option<Span>, standings: &[Standing]
         keys.chain([(FAILURE_TIMEOUT.to_owned(), failure_timeout.map_or(0, ms))]).collect();
     let stale = map.iter(PREFIX).filter(|(key, _)| !keys.contains_key(*key));
     for key in stale.map(|(key, _)| key.to_owned()).collect::<Vec<_>>() {
-        let _listed = map.delete(&key);
+        map.remove(&key);
     }
     for (key, value) in keys {
-        // Fails only when the map is full.
-        let _full = map.set(&key, Value::U64(value));
+        map.put(&key, Value::U64(value));
     }
 }
 

@@ -2,9 +2,10 @@
 //! node *withdraws* when it runs out of memory: it drops its replica and stops offering the services.
 
 use evensong_core::config::SafConfig;
+use evensong_core::health::Refusal;
 use evensong_core::service::capability::SAF_SHARE;
 use evensong_core::service::context::ControlService;
-use evensong_proto::saf::{Blob, Request, FOREVER};
+use evensong_proto::saf::{ckpt, Blob, Request, FOREVER};
 use evensong_proto::Status;
 
 use crate::fuzz::ops::*;
@@ -71,6 +72,7 @@ fn beside_an_older_daemon_the_full_limits_apply_and_a_small_node_withdraws() {
     assert!(rig.nodes[0].saf.take_new_ring_request() && !rig.nodes[0].saf.take_new_ring_request());
     rig.form(&[0, 1, 2], None);
     assert_eq!(ask(&mut rig, 0, &Request::Session), Err(Status::NoMemory));
+    assert_eq!([0, 1].map(|at| rig.nodes[at].saf.refusals()), [vec![Refusal::SafWithdrawn], vec![]]);
     assert_eq!(call(&mut rig, 2, lock(false, None)), locked(LockStatus::Granted));
     assert_eq!(call(&mut rig, 1, read("t")), data("text"));
 }
@@ -138,4 +140,29 @@ fn large_requests_of_all_nodes_wait_for_each_other_and_no_node_withdraws() {
             assert_eq!(Vec::from_iter(node.replies.drain(..)), [Ok(None)]);
         }
     }
+}
+
+#[test]
+fn a_nearly_full_store_is_reported_until_it_has_space_again() {
+    let mut rig = Rig::with_memory(&[SMALL]);
+    prepare(&mut rig, &[0]);
+    assert_eq!((grow(&mut rig, 0, 1), rig.nodes[0].saf.refusals()), (Ok(None), vec![]));
+    succeed(&mut rig, 0, &[write(&[("s", 2000 << 10, "x")])]);
+    let full = Refusal::SafLimit { objects: "checkpoints", unit: "KiB", used: 2005, limit: 2048 };
+    assert_eq!(rig.nodes[0].saf.refusals(), [full]);
+    succeed(&mut rig, 0, &[ckpt::Op::Delete { handle: CHECKPOINT, id: blob("s") }.into()]);
+    assert_eq!(rig.nodes[0].saf.refusals(), []);
+}
+
+#[test]
+fn a_subscriber_that_loses_events_is_reported_until_it_reads_again() {
+    let mut rig = Rig::with_memory(&[SMALL]);
+    succeed(&mut rig, 0, &[open_channel(), subscribe()]);
+    for id in 0..50 {
+        rig.request(0, CLIENT, Request::Publish { handle: CHANNEL, event: event(id, 0, 0, &[0; 60_000]) });
+        rig.run(0);
+    }
+    assert_eq!(rig.nodes[0].saf.refusals(), [Refusal::SafEventsLost(1)]);
+    assert!(ask(&mut rig, 0, &Request::TakeEvents { count: 1 }).is_ok());
+    assert_eq!(rig.nodes[0].saf.refusals(), []);
 }

@@ -228,9 +228,7 @@ fn answer(client: ClientId, status: Status, context: &mut Context<'_>) {
 }
 
 fn set(context: &mut Context<'_>, key: &str, value: Value) {
-    // This fails only if the map is full and the key is new. The first reload creates these keys, so a map that fills
-    // up later still accepts their values.
-    let _full = context.maps.config.set(key, value);
+    context.maps.config.put(key, value);
 }
 
 impl ControlService for Cfg {
@@ -245,11 +243,15 @@ impl ControlService for Cfg {
     }
 
     fn reloaded(&mut self, reload: Option<&Reload>, context: &mut Context<'_>) {
-        let status = if reload.is_some() { Status::Ok } else { Status::InvalidParam };
-        if let Some(reload) = reload {
+        let edited = reload.map(|reload| {
             set(context, RELOAD_IN_PROGRESS, Value::U8(1));
-            context.maps.edit(&reload.edits);
+            context.maps.edit(&reload.edits)
+        });
+        if let Some(Err(refused)) = edited {
+            let text = format!("The reload is incomplete: a key could not be stored, because {}", refused.reason());
+            context.log(LogLevel::Error, LOG, text);
         }
+        let status = if edited == Some(Ok(())) { Status::Ok } else { Status::InvalidParam };
         set(context, RELOAD_STATUS, Value::I32(status as i32));
         set(context, RELOADING, Value::U8(0));
         set(context, RELOAD_IN_PROGRESS, Value::U8(0));

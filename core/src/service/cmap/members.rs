@@ -11,8 +11,7 @@ fn key(node: NodeId, field: &str) -> String {
 }
 
 fn set(context: &mut Context<'_>, node: NodeId, field: &str, value: Value) {
-    // Fails only when the map is full.
-    let _full = context.maps.config.set(&key(node, field), value);
+    context.maps.config.put(&key(node, field), value);
 }
 
 /// The addresses of a node on all links, in corosync's format.

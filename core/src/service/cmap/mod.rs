@@ -29,6 +29,7 @@ use self::trackers::{Trackers, ADD, DELETE, MODIFY};
 use self::wire::{ConfigVersion, Reason};
 use super::clients::Clients;
 use super::context::{Context, ControlService, Outcome, Outgoing};
+use crate::health::Refusal;
 use crate::map::{Change, DROP_FROM_KEY};
 use crate::output::{LogLevel, Output, RuntimeSetting};
 use crate::time::{Instant, Span};
@@ -71,6 +72,8 @@ pub struct Cmap {
     on_ring: bool,
     /// Which settings must be updated from changed keys: those of the ring, logging, the network and quorum.
     changed: [bool; 4],
+    /// Why the current totem keys are not applied, if they are invalid.
+    invalid_setting: Option<String>,
     /// Whether an operator has asked for a new membership round.
     force_gather: bool,
     /// When the tracked statistics are polled next.
@@ -203,7 +206,7 @@ impl Cmap {
     pub fn follow(&mut self, context: &mut Context<'_>) {
         let [ring, log, network, quorum] = std::mem::take(&mut self.changed);
         if ring {
-            settings::apply_totem(context);
+            self.invalid_setting = settings::apply_totem(context).err();
         }
         if quorum {
             settings::apply_quorum(context);
@@ -241,10 +244,9 @@ impl ControlService for Cmap {
 
     fn start(&mut self, context: &mut Context<'_>) {
         for key in TRIGGERS {
-            // Fails only when the map is full.
-            let _full = context.maps.config.set(key, Value::text("no"));
+            context.maps.config.put(key, Value::text("no"));
         }
-        let _full = context.maps.stats.set(BULK_KEY, Value::U8(1));
+        context.maps.stats.put(BULK_KEY, Value::U8(1));
         settings::publish_runtime_keys(&context.config.totem, context);
     }
 
@@ -255,8 +257,7 @@ impl ControlService for Cmap {
         self.changed[2] |= key.starts_with("totem.") || key == DROP_FROM_KEY;
         self.changed[3] |= key.starts_with("quorum.");
         if key == FORCE_GATHER && change.new.as_ref().and_then(Value::as_text) != Some("no") {
-            // Fails only when the map is full.
-            let _full = context.maps.config.set(FORCE_GATHER, Value::text("no"));
+            context.maps.config.put(FORCE_GATHER, Value::text("no"));
             context.log(LogLevel::Warning, "MAIN", format!("Forming a new ring because {FORCE_GATHER} was set"));
             self.force_gather = true;
         }
@@ -268,6 +269,10 @@ impl ControlService for Cmap {
 
     fn take_new_ring_request(&mut self) -> bool {
         std::mem::take(&mut self.force_gather)
+    }
+
+    fn refusals(&self) -> Vec<Refusal> {
+        self.invalid_setting.iter().cloned().map(Refusal::SettingsIgnored).collect()
     }
 
     fn deadline(&self) -> Option<Instant> {

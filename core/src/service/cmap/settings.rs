@@ -45,17 +45,17 @@ pub fn concerns(key: &str) -> bool {
     ["totem.", "evensong.", "nodelist."].iter().any(|section| key.starts_with(section))
 }
 
-/// Applies the current totem keys, unless they are invalid.
-pub fn apply_totem(context: &mut Context<'_>) {
+/// Applies the current totem keys, unless they are invalid. The error names the first invalid key and its fault.
+pub fn apply_totem(context: &mut Context<'_>) -> Result<(), String> {
     let map = &context.maps.config;
     let options = TotemOptions::read(|key| number(map, key));
     let nodes = context.config.nodes.len();
-    let option_faults = faults(&options, nodes);
-    if !option_faults.is_empty() {
-        for fault in option_faults {
-            context.log(LogLevel::Error, "TOTEM", format!("{}: {fault}; keeping the current settings", fault.path()));
-        }
-        return;
+    let reasons = Vec::from_iter(faults(&options, nodes).iter().map(|fault| format!("{}: {fault}", fault.path())));
+    for reason in &reasons {
+        context.log(LogLevel::Error, "TOTEM", format!("{reason}; keeping the current settings"));
+    }
+    if let Some(reason) = reasons.into_iter().next() {
+        return Err(reason);
     }
     let totem = TotemConfig::derive(&options, nodes);
     publish_runtime_keys(&totem, context);
@@ -63,6 +63,7 @@ pub fn apply_totem(context: &mut Context<'_>) {
     if totem != context.config.totem || config_version != context.config.config_version {
         adjust(context, |config| (config.totem, config.config_version) = (totem, config_version));
     }
+    Ok(())
 }
 
 /// Applies the current quorum keys.
@@ -97,8 +98,7 @@ fn adjust(context: &mut Context<'_>, change: impl FnOnce(&mut NodeConfig)) {
 /// Writes the `runtime.config` keys.
 pub fn publish_runtime_keys(totem: &TotemConfig, context: &mut Context<'_>) {
     for (key, value) in runtime(&context.maps.config, totem) {
-        // Fails only when the map is full.
-        let _full = context.maps.config.set(&format!("runtime.config.totem.{key}"), value);
+        context.maps.config.put(&format!("runtime.config.totem.{key}"), value);
     }
 }
 

@@ -22,10 +22,11 @@ use evensong_proto::request::JOIN_EXPENDABLE;
 use evensong_proto::{CpgMember, IterationKind, Part, Status, TotemConfchg};
 
 pub use self::deliver::Piece;
-use self::groups::Groups;
+use self::groups::{Groups, PROCESSES_MAX};
 use self::iteration::{Item, Iteration};
 use super::clients::Clients;
 use super::{GroupIndex, Membership, Message};
+use crate::health::Refusal;
 
 /// The maximum number of open iterations of one client. Each holds a snapshot of the groups.
 pub const ITERATIONS_MAX: usize = 32;
@@ -268,6 +269,12 @@ impl Cpg {
     /// group.
     pub fn has_local_member(&self, group: GroupIndex) -> bool {
         self.groups.get(group).has_node(self.me)
+    }
+
+    /// The other members whose further joins this node ignores.
+    pub fn refusals(&self) -> impl Iterator<Item = Refusal> + '_ {
+        let full = self.config.members.iter().filter(|node| **node != self.me && !self.groups.has_room(**node));
+        full.map(|&node| Refusal::GroupsFull { node, limit: PROCESSES_MAX })
     }
 
     /// The names of all groups.

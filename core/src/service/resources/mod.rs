@@ -13,6 +13,7 @@ mod watch;
 use evensong_proto::Value;
 
 use super::context::{Context, ControlService};
+use crate::health::Refusal;
 use crate::map::Change;
 use crate::output::{LogLevel, Output, RuntimeSetting};
 use crate::time::{Instant, Span};
@@ -83,6 +84,10 @@ impl ControlService for Resources {
         self.watch.on_change(change, context);
     }
 
+    fn refusals(&self) -> Vec<Refusal> {
+        Vec::from_iter(self.watch.refusal())
+    }
+
     fn deadline(&self) -> Option<Instant> {
         self.monitor.deadline().into_iter().chain(self.watch.deadline()).min()
     }
@@ -94,8 +99,7 @@ impl ControlService for Resources {
 }
 
 fn put(context: &mut Context<'_>, key: &str, value: Value) {
-    // Fails only when the map is full.
-    let _full = context.maps.config.set(key, value);
+    context.maps.config.put(key, value);
 }
 
 /// The `poll_period` of a resource. Returns `None` if the key is missing, or is not a number of milliseconds from

@@ -1,12 +1,13 @@
 //! corosync's `wd` service: checks that each resource is healthy and that its monitor still updates it. Otherwise it
 //! triggers the resource's `recovery` action.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::Value;
 
 use super::monitor::{FAILED, STOPPED};
 use super::{period, PREFIX};
+use crate::health::Refusal;
 use crate::map::Change;
 use crate::output::{LogLevel, Output, Recovery};
 use crate::service::context::Context;
@@ -17,9 +18,13 @@ const PERIOD: Span = Span::from_millis(6000);
 /// The maximum number of watched resources. Each application that uses libsam has one.
 const RESOURCES_MAX: usize = 1024;
 
-/// The watched resources, by key prefix.
+/// The resources that have a recovery action, by key prefix.
 #[derive(Debug, Default)]
-pub struct Watch(BTreeMap<String, Resource>);
+pub struct Watch {
+    watched: BTreeMap<String, Resource>,
+    /// Those beyond `RESOURCES_MAX`, which wait for a place. Each has keys in the map, whose limit bounds this set.
+    waiting: BTreeSet<String>,
+}
 
 #[derive(Clone, Copy, Debug)]
 struct Resource {
@@ -54,7 +59,7 @@ impl Watch {
     pub fn on_change(&mut self, change: &Change, context: &mut Context<'_>) {
         match parts(&change.key) {
             Some((prefix, "last_updated")) => {
-                if let Some(resource) = self.0.get_mut(prefix) {
+                if let Some(resource) = self.watched.get_mut(prefix) {
                     resource.updated = context.now;
                 }
             }
@@ -67,26 +72,40 @@ impl Watch {
     fn reconfigure(&mut self, prefix: &str, context: &mut Context<'_>) {
         let text = |field: &str| context.maps.config.get(&format!("{prefix}{field}")).and_then(Value::as_text);
         let is_watched = text("recovery").is_some() && text("state").is_some_and(|state| state != STOPPED);
-        let before = self.0.get(prefix).copied();
-        if !is_watched || before.is_none() && self.0.len() >= RESOURCES_MAX {
-            self.0.remove(prefix);
-            return;
+        self.waiting.remove(prefix);
+        if !is_watched {
+            if let Some(next) = self.watched.remove(prefix).and_then(|_| self.waiting.pop_first()) {
+                self.watch(&next, context);
+            }
+        } else if self.watched.len() < RESOURCES_MAX || self.watched.contains_key(prefix) {
+            self.watch(prefix, context);
+        } else {
+            self.waiting.insert(prefix.to_owned());
         }
+    }
+
+    fn watch(&mut self, prefix: &str, context: &Context<'_>) {
+        let before = self.watched.get(prefix).copied();
         let period = period(context, prefix).unwrap_or(PERIOD);
         // Delay the first check, so that the monitor has time to start or to adopt the new period.
         let first = before.map_or(PERIOD.max(Span(period.0 * 2)), |before| before.period.max(period));
         let updated = before.map_or(context.now, |before| before.updated);
-        self.0.insert(prefix.to_owned(), Resource { period, due: Some(context.now.after(first)), updated });
+        self.watched.insert(prefix.to_owned(), Resource { period, due: Some(context.now.after(first)), updated });
+    }
+
+    /// Reports the resources that wait for a place.
+    pub fn refusal(&self) -> Option<Refusal> {
+        (!self.waiting.is_empty()).then_some(Refusal::Unwatched { count: self.waiting.len(), limit: RESOURCES_MAX })
     }
 
     /// When the next check is due.
     pub fn deadline(&self) -> Option<Instant> {
-        self.0.values().filter_map(|resource| resource.due).min()
+        self.watched.values().filter_map(|resource| resource.due).min()
     }
 
     /// Checks the resources that are due.
     pub fn tick(&mut self, context: &mut Context<'_>) {
-        for (prefix, resource) in &mut self.0 {
+        for (prefix, resource) in &mut self.watched {
             if resource.due.is_none_or(|due| due > context.now) {
                 continue;
             }

@@ -50,6 +50,11 @@ impl Backlog {
         self.bytes == 0 && self.lost.is_empty()
     }
 
+    /// Whether events were dropped, and the client has not fetched the notification yet.
+    pub fn has_lost(&self) -> bool {
+        !self.lost.is_empty()
+    }
+
     /// Queues an event. To stay within `limit` bytes, it drops whole segments of lower priorities, the lowest priority
     /// and newest segment first. If that is not enough, it drops this event. Each affected handle gets a loss
     /// notification.

@@ -293,6 +293,11 @@ impl Inboxes {
         !self.pausing.is_empty() || self.unmatched.bytes() > UNMATCHED_HIGH
     }
 
+    /// The number of sessions that have lost events, and have not fetched the notification yet.
+    pub fn losing(&self) -> usize {
+        self.sessions.values().filter(|inbox| inbox.backlog.has_lost()).count()
+    }
+
     pub fn take(&mut self, session: u64, count: u32) -> Vec<u8> {
         let Some(inbox) = self.sessions.get_mut(&session) else { return Vec::new() };
         inbox.notified = false;

@@ -66,6 +66,7 @@ use self::wire::Record;
 use super::capability;
 use super::context::{Context, ControlService, Demand, Outcome, Outgoing, Verdict};
 use crate::config::{NodeConfig, SafConfig};
+use crate::health::Refusal;
 use crate::output::{LogLevel, Output};
 use crate::time::Instant;
 use crate::wire::service::Incoming;
@@ -555,6 +556,20 @@ impl ControlService for Saf {
 
     fn on_verdict(&mut self, verdict: &Verdict, context: &mut Context<'_>) {
         self.run(context, |saf, _| saf.engine.quorate = Some(verdict.quorate));
+    }
+
+    fn refusals(&self) -> Vec<Refusal> {
+        let has_withdrawn = matches!(self.participation, Participation::Withdrawing | Participation::Withdrawn);
+        // Calls that wait for the ring also cause `SA_AIS_ERR_TRY_AGAIN`, but that ends as soon as the ring delivers.
+        let is_overloaded = self.calls.len() >= CALLS_MAX || self.sessions.is_full();
+        let losing = self.engine.local.inboxes.losing();
+        let own = [
+            (has_withdrawn, Refusal::SafWithdrawn),
+            (is_overloaded, Refusal::SafOverloaded),
+            (losing > 0, Refusal::SafEventsLost(losing)),
+        ];
+        let own = own.into_iter().filter_map(|(holds, refusal)| holds.then_some(refusal));
+        own.chain(self.engine.replica.store.refusals()).collect()
     }
 
     fn deadline(&self) -> Option<Instant> {

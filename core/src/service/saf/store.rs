@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::NodeId;
+use evensong_proto::saf::lck::LOCKS_MAX;
 use evensong_proto::saf::{msg, Blob, Kind, NAME_MAX};
 use evensong_proto::{coded_struct, Status};
 
@@ -17,8 +18,17 @@ use super::memory::Share;
 use super::object::{Body, Object, HANDLE_COST};
 use super::outcome::require;
 use super::rule::Rule;
+use crate::health::Refusal;
 
-const KINDS: usize = 5;
+/// Each kind of object, with its name for operators.
+const NAMES: [(Kind, &str); 5] = [
+    (Kind::Checkpoint, "checkpoints"),
+    (Kind::Channel, "event channels"),
+    (Kind::Resource, "lock resources"),
+    (Kind::Queue, "message queues"),
+    (Kind::Group, "queue groups"),
+];
+const KINDS: usize = NAMES.len();
 
 /// The limits for one kind of object: bytes, before scaling by the [`Share`], and the number of objects.
 const fn limits(kind: Kind) -> (usize, usize) {
@@ -121,6 +131,24 @@ impl Store {
     /// The bytes left below the memory limit.
     pub fn room(&self, kind: Kind) -> u64 {
         (self.share.of(limits(kind).0) as u64).saturating_sub(self.usage(kind).bytes)
+    }
+
+    /// The limits that are reached. A memory limit counts from 15/16 on, because larger calls fail well before the last
+    /// byte is used.
+    pub fn refusals(&self) -> impl Iterator<Item = Refusal> + '_ {
+        NAMES.into_iter().filter_map(|(kind, objects)| {
+            let (usage, (bytes_max, objects_max)) = (self.usage(kind), limits(kind));
+            let bytes_max = self.share.of(bytes_max) as u64;
+            let memory = (self.room(kind) <= bytes_max / 16).then_some(("KiB", usage.bytes >> 10, bytes_max >> 10));
+            let counts = [
+                ("objects", usage.objects, objects_max),
+                ("handles", usage.handles, HANDLES_MAX),
+                ("locks", usage.locks, LOCKS_MAX),
+            ];
+            let count = counts.into_iter().find(|(_, used, limit)| used >= limit);
+            let (unit, used, limit) = memory.or(count.map(|(unit, used, limit)| (unit, used as u64, limit as u64)))?;
+            Some(Refusal::SafLimit { objects, unit, used, limit })
+        })
     }
 
     /// Changes an object. A caller that changes its name or the set of its handles must itself update the index `names`

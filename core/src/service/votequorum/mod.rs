@@ -238,8 +238,7 @@ fn on_extra_info(state: &mut LocalState, node: NodeId, info: &[u8], context: &mu
 
 /// Sets a key of `runtime.votequorum`.
 fn set_key(context: &mut Context<'_>, key: &str, value: Value) {
-    // This fails only if the map is full, which is harmless because the service keeps no state there.
-    let _refused = context.maps.config.set(&["runtime.votequorum.", key].concat(), value);
+    context.maps.config.put(&["runtime.votequorum.", key].concat(), value);
 }
 
 fn send(context: &mut Context<'_>, message: Message) {
@@ -378,7 +377,7 @@ impl ControlService for Votequorum {
     fn on_change(&mut self, change: &Change, context: &mut Context<'_>) {
         if self.enabled && matches!(change.new, Some(Value::U8(1..))) && change.key == CANCEL_WAIT {
             // The key is a trigger: reset it for the next use.
-            let _exists = context.maps.config.set(CANCEL_WAIT, Value::U8(0));
+            context.maps.config.put(CANCEL_WAIT, Value::U8(0));
             send(context, Message::CancelWait { node: context.config.node });
         }
         // A reload discards run-time changes of the votes, even if the file is unchanged.

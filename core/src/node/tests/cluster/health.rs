@@ -192,3 +192,13 @@ fn a_node_that_is_left_alone_waits_for_no_token() {
     assert_eq!(cluster.members(1), [1, 2]);
     assert!(cluster.nodes[&1].stats().token_rotation < Span::from_millis(200), "the time alone is no rotation");
 }
+
+#[test]
+fn a_summary_that_is_too_large_to_send_is_reported() {
+    let mut cluster = formed();
+    for (bytes, reports) in [(20_000, 1), (100, 0)] {
+        cluster.feed(1, Input::Summary(vec![b'a'; bytes]));
+        let services = health(&mut cluster).services;
+        assert_eq!(services.iter().filter(|it| it.what.contains("summary has 20000 bytes")).count(), reports);
+    }
+}
