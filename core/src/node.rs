@@ -47,7 +47,8 @@ use crate::output::{Output, SessionStep};
 use crate::ring::{Delivery, Event, SyncWait};
 use crate::run::Run;
 use crate::service::context::ControlService;
-use crate::service::summary::Summaries;
+#[cfg(any(feature = "mutation", feature = "simulated"))]
+use crate::service::optional::Optional;
 use crate::service::votequorum::{self, Votequorum};
 use crate::service::{capability, cpg, evs, registry, Message};
 use crate::stats::{self, RingCounters, Stats};
@@ -102,7 +103,7 @@ impl Node {
                 return self;
             }
         };
-        self.control.registry.instance_mut::<Saf>().switch_off(rule);
+        self.control.registry.instance_mut::<Optional<Saf>>().call(|saf| saf.switch_off(rule));
         self
     }
 
@@ -184,10 +185,7 @@ impl Node {
             Input::DatagramPayload(bytes) => shared.ring.set_datagram_payload(bytes),
             Input::Crypto(phase) => control.call_each(shared, |service, context| service.on_crypto(phase, context)),
             Input::Salt(salt) => shared.negotiation.offer_salt(*salt),
-            Input::Summary(summary) => {
-                control
-                    .call(shared, |registry, context| registry.instance_mut::<Summaries>().publish(summary, context));
-            }
+            Input::Summary(summary) => control.publish(summary, shared),
             Input::Reloaded(reload) => {
                 let reload = reload.filter(|reload| control.reconfigure(reload.config.clone(), shared));
                 control.call_each(shared, |service, context| service.reloaded(reload.as_deref(), context));
@@ -726,11 +724,18 @@ impl Node {
     /// The hash of the SA Forum replica's history and the hash of its contents, for the simulator.
     #[cfg(feature = "simulated")]
     pub fn saf_digest(&self) -> Option<(u64, u64)> {
-        self.control.registry.instance::<crate::service::saf::Saf>().digest()
+        use crate::service::saf::Saf;
+        self.control.registry.instance::<Optional<Saf>>().ask(Saf::digest)?
     }
 
     /// Asserts all invariants, for tests and the simulator.
     pub fn check(&self) {
+        self.check_protocol();
+        self.control.registry.iter().for_each(ControlService::check);
+    }
+
+    /// Asserts the invariants that hold even after an optional service has panicked.
+    fn check_protocol(&self) {
         self.shared.ring.check();
         self.flow.check();
     }

@@ -5,6 +5,13 @@ use evensong_proto::ids::NodeId;
 /// Why a service refuses or drops work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
+    /// An optional service has panicked, and is off until the daemon restarts.
+    Stopped {
+        /// The service's name.
+        service: &'static str,
+        /// The panic's message.
+        message: String,
+    },
     /// The node has left the SA Forum services for lack of memory, until the daemon restarts.
     SafWithdrawn,
     /// The SA Forum objects of one kind are at or near a limit that applies to the whole cluster.
@@ -65,6 +72,10 @@ impl Refusal {
     /// The observation and the remedy.
     pub(super) fn describe(&self) -> (String, &'static str) {
         match self {
+            Refusal::Stopped { service, message } => (
+                format!("An internal error has stopped the {service}: {message}"),
+                "Report this bug with the output of evensong report, and restart the daemon; cpg and quorum still work",
+            ),
             Refusal::SafWithdrawn => (
                 "The SA Forum services are off, because the daemon had not enough memory for their replica".to_owned(),
                 "Raise the daemon's memory limit, or set evensong.sa_forum to no; then restart the daemon",

@@ -12,7 +12,9 @@ use crate::links::Link;
 use crate::output::{LogLevel, Output};
 use crate::seq::Seq;
 use crate::service::context::{Context, ControlService, Maps, Outcome, Outgoing};
+use crate::service::optional::Optional;
 use crate::service::registry::Registry;
+use crate::service::summary::Summaries;
 use crate::service::Message;
 use crate::stats;
 use crate::time::Instant;
@@ -68,7 +70,7 @@ impl Control {
         if let Some(config) = adjusted {
             self.reconfigure(*config, shared);
         }
-        if self.registry.iter_mut().any(ControlService::take_new_ring_request) {
+        if self.registry.take_new_ring_request() {
             shared.ring.form_planned_ring(shared.now, &mut shared.outputs);
         }
         for message in sends {
@@ -169,6 +171,13 @@ impl Control {
     /// When [`Control::tick`] is due.
     pub fn deadline(&self, now: Instant) -> Option<Instant> {
         self.registry.deadline().into_iter().chain(self.bulk_due.then_some(now)).min()
+    }
+
+    /// Sends this node's health summary to the other members.
+    pub fn publish(&mut self, summary: Vec<u8>, shared: &mut Shared) {
+        self.call(shared, |registry, context| {
+            registry.instance_mut::<Optional<Summaries>>().call(|service| service.publish(summary, context));
+        });
     }
 
     /// Why the services or their maps refuse or drop work.

@@ -15,6 +15,7 @@ use super::control::Control;
 use super::shared::Shared;
 use crate::config::DataPath;
 use crate::flow::Flow;
+use crate::observation::Observation;
 use crate::output::{LogLevel, SessionStep};
 use crate::service::capability::{self, Capability};
 use crate::service::cpg::wire::Exec;
@@ -269,6 +270,9 @@ fn complete(control: &mut Control, shared: &mut Shared) {
         shared.ring.membership_mut().disruptions_mut().excuse();
     }
     shared.ring.sync_done();
-    control.call_each(shared, |service, context| service.on_synchronized(&members, context));
+    control.call(shared, |registry, context| {
+        registry.iter_mut().for_each(|service| service.on_synchronized(&members, context));
+        context.observe(Observation::Synchronized(members));
+    });
     shared.log(LogLevel::Notice, "MAIN", "Completed service synchronization, ready to provide service.".to_owned());
 }

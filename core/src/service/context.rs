@@ -186,7 +186,8 @@ pub struct Demand {
     pub busy: bool,
 }
 
-/// A service. Every callback is optional.
+/// A service. Every callback has a default. A new one must also be forwarded by
+/// [`Optional`](super::optional::Optional).
 pub trait ControlService: Any + Debug + Send {
     /// Its id in service synchronization (below 64), if it takes part.
     fn in_sync(&self) -> Option<u32> {
@@ -265,7 +266,7 @@ pub trait ControlService: Any + Debug + Send {
         false
     }
 
-    /// Whether the service has asked for a new ring since the last call.
+    /// Whether the service has asked for a new ring since the last call. Such a ring counts as planned.
     fn take_new_ring_request(&mut self) -> bool {
         false
     }
@@ -312,6 +313,9 @@ pub trait ControlService: Any + Debug + Send {
     fn refusals(&self) -> Vec<Refusal> {
         Vec::new()
     }
+
+    /// Asserts the service's invariants, for tests and the simulator.
+    fn check(&self) {}
 
     /// When [`ControlService::tick`] must be called next.
     fn deadline(&self) -> Option<Instant> {

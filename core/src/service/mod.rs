@@ -11,6 +11,7 @@ pub mod context;
 mod counter;
 pub mod cpg;
 pub mod evs;
+pub mod optional;
 pub mod pload;
 pub mod quorum;
 pub mod registry;

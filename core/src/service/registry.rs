@@ -2,6 +2,10 @@
 //!
 //! A new service needs a module that implements [`ControlService`], its declarations in `evensong-proto`,
 //! and an entry in [`ENTRIES`]. The test-only `counter` service is a complete example.
+//!
+//! A service that the cluster can do without is wrapped in [`Optional`], so that its panic does not end the daemon. The
+//! others are not: clients act on what cmap, cfg and the quorum services tell them, and `resources` fences a failed
+//! node, so a daemon must not go on without one of them.
 
 use std::any::Any;
 use std::ops::Range;
@@ -13,10 +17,12 @@ use evensong_proto::{Service, Status};
 
 use super::cmap::Cmap;
 use super::context::{Context, ControlService, Demand, Outcome, Outgoing};
+use super::optional::Optional;
 use super::saf::Saf;
 use super::{cfg, pload, quorum, resources, summary, votequorum};
 use crate::config::NodeConfig;
 use crate::health::Refusal;
+use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::time::Instant;
 use crate::wire::service::Incoming;
@@ -66,7 +72,9 @@ pub const ENTRIES: &[Entry] = &[
     Entry::new("quorum", Service::Quorum, 0..0, |config| Box::new(quorum::Quorum::new(config))),
     Entry {
         wire_id: pload::wire::SERVICE,
-        ..Entry::new("pload", Service::Pload, 2..4, |_| Box::<pload::Pload>::default())
+        ..Entry::new("pload", Service::Pload, 2..4, |_| {
+            Box::new(Optional::new("load test service", pload::Pload::default))
+        })
     },
     Entry {
         enabled: |config| config.quorum.votequorum,
@@ -79,11 +87,16 @@ pub const ENTRIES: &[Entry] = &[
     // Function 0 is an evs message, and function 1 the capability announcement. Other functions of this service id are
     // in use without an entry here: 4 for flow control, and 7 for session key salts (6 in release 0.3.0).
     Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
-    Entry { name: None, ..Entry::new("saf", Service::Saf, 0..1, |config| Box::new(Saf::new(config))) },
+    Entry {
+        name: None,
+        ..Entry::new("saf", Service::Saf, 0..1, |config| {
+            Box::new(Optional::new("SA Forum services", || Saf::new(config)))
+        })
+    },
     Entry {
         name: None,
         wire_id: Service::Evs as u32,
-        create: Some(|_| Box::<summary::Summaries>::default()),
+        create: Some(|_| Box::new(Optional::new("exchange of health summaries", summary::Summaries::default))),
         ..Entry::without_instance("summary", 22, summary::FUNCTION..summary::FUNCTION + 1)
     },
     #[cfg(test)]
@@ -130,13 +143,15 @@ pub struct Registry {
     /// iteration.
     deadline: Option<Instant>,
     demand: Demand,
+    /// Whether a service has asked for a new ring.
+    wants_new_ring: bool,
 }
 
 impl Registry {
     /// Creates the services.
     pub fn new(config: &NodeConfig) -> Registry {
         let instances = ENTRIES.iter().map(|entry| entry.create.map(|create| create(config))).collect();
-        Registry { instances, deadline: None, demand: Demand::default() }
+        Registry { instances, deadline: None, demand: Demand::default(), wants_new_ring: false }
     }
 
     /// All instances.
@@ -181,6 +196,9 @@ impl Registry {
     pub fn poll_message(&mut self, size: usize, now: Instant) -> Option<Outgoing> {
         let message = self.iter_mut().find_map(|service| service.poll_message(size, now));
         self.demand.has_output = message.is_some();
+        if message.is_none() {
+            self.update_deadline();
+        }
         message
     }
 
@@ -253,7 +271,20 @@ impl Registry {
 
     /// See [`ControlService::refusals`].
     pub fn refusals(&mut self) -> Vec<Refusal> {
-        self.iter().flat_map(ControlService::refusals).collect()
+        let refusals = self.iter().flat_map(ControlService::refusals).collect();
+        self.update_deadline();
+        refusals
+    }
+
+    /// See [`ControlService::take_new_ring_request`].
+    pub fn take_new_ring_request(&mut self) -> bool {
+        std::mem::take(&mut self.wants_new_ring)
+    }
+
+    /// Replaces a service, so that a test can inject faults into it.
+    #[cfg(test)]
+    pub fn replace(&mut self, service: Service, instance: Box<dyn ControlService>) {
+        self.instances[position(service).expect("a registered service")] = Some(instance);
     }
 
     /// When [`Registry::tick`] must be called next.
@@ -275,17 +306,25 @@ impl Registry {
     pub fn settle(&mut self, context: &mut Context<'_>) {
         for verdict in std::mem::take(context.verdicts) {
             self.iter_mut().for_each(|service| service.on_verdict(&verdict, context));
+            context.observe(Observation::Quorum(verdict.quorate));
         }
         for change in context.maps.stats.take_changes() {
             self.cmap_mut().notify_stat(change, context);
         }
         self.propagate_changes(context);
-        self.deadline = self.iter().filter_map(ControlService::deadline).min();
+        let wants_new_ring = self.iter_mut().any(ControlService::take_new_ring_request);
+        self.wants_new_ring |= wants_new_ring;
         self.demand = self.iter().map(ControlService::demand).fold(Demand::default(), |all, one| Demand {
             has_output: all.has_output || one.has_output,
             congested: all.congested || one.congested,
             busy: all.busy || one.busy,
         });
+        self.update_deadline();
+    }
+
+    /// Must be the last call into the services, because any call can make an optional one panic and need a tick.
+    fn update_deadline(&mut self) {
+        self.deadline = self.iter().filter_map(ControlService::deadline).min();
     }
 
     fn propagate_changes(&mut self, context: &mut Context<'_>) {

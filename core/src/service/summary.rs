@@ -13,7 +13,7 @@ use evensong_proto::ids::NodeId;
 
 use self::piece::Shared;
 use super::capability::{SERVICE, SUMMARY, SUMMARY_PIECES};
-use super::context::{Context, ControlService, Outgoing, Verdict};
+use super::context::{Context, ControlService, Outgoing};
 use crate::health::Refusal;
 use crate::observation::Observation;
 use crate::wire::service::{begin, Incoming, SERVICE_HEADER};
@@ -77,11 +77,6 @@ impl ControlService for Summaries {
         let sends_pieces = members.iter().all(|(_, flags)| flags & SUMMARY == 0 || flags & SUMMARY_PIECES != 0);
         let shared = members.iter().map(|(node, _)| (*node, Shared::default())).collect();
         *self = Summaries { has_audience, sends_pieces, shared, ..Summaries::default() };
-        context.observe(Observation::Synchronized(members.to_vec()));
-    }
-
-    fn on_verdict(&mut self, verdict: &Verdict, context: &mut Context<'_>) {
-        context.observe(Observation::Quorum(verdict.quorate));
     }
 
     fn deliver(

@@ -23,6 +23,7 @@ mod invalid;
 mod knet;
 mod leases;
 mod logs;
+mod panics;
 mod registry;
 mod rest;
 mod window;
@@ -51,6 +52,12 @@ struct Cluster {
     notified: BTreeMap<u32, RingId>,
     /// The node and client of each reply.
     answered: Vec<(u32, ClientId)>,
+    /// The error code of each node's latest reply.
+    last_error: BTreeMap<u32, u32>,
+    /// The node and client of each connection that a node has closed.
+    closed: Vec<(u32, ClientId)>,
+    /// Whether optional services may panic.
+    injects_panics: bool,
     /// Log lines, each with its node.
     logs: Vec<(u32, String)>,
     /// The payload of the latest request.
@@ -78,6 +85,9 @@ impl Cluster {
             quorum,
             notified: BTreeMap::new(),
             answered: Vec::new(),
+            last_error: BTreeMap::new(),
+            closed: Vec::new(),
+            injects_panics: false,
             logs: Vec::new(),
             submitted: Vec::new(),
         };
@@ -111,7 +121,11 @@ impl Cluster {
 
     fn carry_out(&mut self, id: u32) {
         let Some(node) = self.nodes.get_mut(&id) else { return };
-        node.check();
+        if self.injects_panics {
+            node.check_protocol();
+        } else {
+            node.check();
+        }
         let mut sends = Vec::new();
         let seen = self.seen.get_mut(&id).expect("a started node");
         while let Some(output) = node.poll_output() {
@@ -119,7 +133,11 @@ impl Cluster {
                 Output::Send { to, frames } => {
                     sends.extend(frames.frames().map(|frame| (to.0, frames.bytes().slice_ref(frame))));
                 }
-                Output::Reply { client, .. } => self.answered.push((id, client)),
+                Output::Reply { client, reply } => {
+                    self.answered.push((id, client));
+                    self.last_error.insert(id, reply.error);
+                }
+                Output::Disconnect { client, .. } => self.closed.push((id, client)),
                 Output::Log(event) => self.logs.push((id, event.text)),
                 Output::Crypto(phase) => seen.push(format!("{phase:?}")),
                 Output::StoreRingSeq { seq } => {
@@ -150,6 +168,11 @@ impl Cluster {
                 _ => {}
             }
         }
+        self.transmit(id, sends);
+    }
+
+    /// Puts the frames that node `id` sends on the wire. The destination 0 stands for all other nodes.
+    fn transmit(&mut self, id: u32, sends: Vec<(u32, Bytes)>) {
         for (to, frame) in sends {
             let all: Vec<u32> = self.nodes.keys().copied().filter(|other| *other != id).collect();
             self.sent += 1;
