@@ -505,6 +505,7 @@ impl Node {
         if incoming.service != SERVICE {
             return;
         }
+        // Votequorum has decoded this message before, and a malformed one was reported then.
         if let Ok(Some(Message::EndWithholding { ring, .. })) =
             Message::decode(incoming.function, incoming.bytes, incoming.order)
         {

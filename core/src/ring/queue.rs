@@ -95,7 +95,7 @@ impl Queue {
             } else if message > whole {
                 break;
             }
-            if Self::fragment_info(payload).is_none_or(|(fragmented, _)| fragmented == 0) {
+            if Self::fragment_info(payload).0 == 0 {
                 if !fits {
                     return if before == 0 { count } else { before };
                 }
@@ -134,7 +134,7 @@ impl Queue {
         let payloads = frames.iter().flat_map(|waiting| waiting.batch.each().map(|payload| (payload, waiting.safe)));
         for (at, (payload, safe)) in payloads.enumerate() {
             let payload = &payload[MCAST_HEADER..];
-            let Ok(packed) = Packed::decode(payload, Order::NATIVE) else { continue };
+            let packed = Self::unpack(payload);
             if at == 0 {
                 begun = packed.continuation;
             }
@@ -232,10 +232,10 @@ impl Queue {
     pub fn sent(&mut self, frames: &Run, safe: bool) {
         let step = |at: usize| Self::fragment_info(frames.frame(at));
         let last = frames.len() - 1;
-        if step(last).is_none_or(|(fragmented, _)| fragmented == 0) {
+        if step(last).0 == 0 {
             return self.begun.clear();
         }
-        match (0..=last).rev().find(|at| step(*at).is_some_and(|(_, starts)| starts)) {
+        match (0..=last).rev().find(|at| step(*at).1) {
             Some(first) => {
                 self.begun.clear();
                 self.begun.push(frames.part(first..last + 1));
@@ -245,21 +245,26 @@ impl Queue {
         self.begun_safe = safe;
     }
 
+    /// Reads a payload that this queue has packed.
+    fn unpack(payload: &[u8]) -> Packed<'_> {
+        Packed::decode(payload, Order::NATIVE).expect("the packer must write valid payloads")
+    }
+
     /// A frame's `fragmented` field (0 if its last message ends in it), and whether its last piece starts a message.
-    fn fragment_info(frame: &[u8]) -> Option<(u8, bool)> {
-        let packed = Packed::decode(frame.get(MCAST_HEADER..)?, Order::NATIVE).ok()?;
-        Some((packed.fragmented, packed.continuation == 0 || packed.count() > 1))
+    fn fragment_info(frame: &[u8]) -> (u8, bool) {
+        let packed = Self::unpack(&frame[MCAST_HEADER..]);
+        (packed.fragmented, packed.continuation == 0 || packed.count() > 1)
     }
 
     /// If a fragmented message is partly sent, puts the sent part back at the front of the queue.
     pub fn restart(&mut self) {
         let begun = std::mem::take(&mut self.begun);
         let last = begun.iter().flat_map(Run::frames).last();
-        let Some((last_step, _)) = last.and_then(Self::fragment_info) else { return };
+        let Some((last_step, _)) = last.map(Self::fragment_info) else { return };
         let mut message = Vec::new();
         for frame in begun.iter().flat_map(Run::frames) {
             let payload = &frame[MCAST_HEADER..];
-            let Ok(packed) = Packed::decode(payload, Order::NATIVE) else { return };
+            let packed = Self::unpack(payload);
             if let Some(piece) = packed.ranges().last() {
                 message.extend_from_slice(&payload[piece]);
             }

@@ -147,6 +147,7 @@ impl<M> Recovery<M> {
     }
 }
 
+/// The old-ring frame in a copy. `check_mcast` has dropped and counted a malformed copy when it arrived.
 fn decapsulate(copy: &Bytes) -> Option<(Bytes, Mcast)> {
     let frame = copy.slice(MCAST_HEADER..);
     let mcast = Mcast::decode(&frame, FrameHeader::decode(&frame).ok()?.order).ok()?;

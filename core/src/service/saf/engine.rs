@@ -188,7 +188,8 @@ impl Engine {
         while let Some((bytes, events)) = waiting.pop() {
             if !self.is_alone() {
                 self.enqueue(bytes, events);
-            } else if let Ok((record, tail)) = Record::decode(&bytes[LENGTH..], Order::NATIVE) {
+            } else {
+                let (record, tail) = Record::decode(&bytes[LENGTH..], Order::NATIVE).expect("this node has encoded it");
                 self.apply(self.local.node, record, tail);
             }
         }

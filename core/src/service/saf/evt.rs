@@ -54,6 +54,7 @@ fn key(event: u64) -> Blob {
 
 /// Passes a batch of events without retention to the channel's local subscribers.
 pub fn deliver_batch(store: &Store, publisher: Handle, events: &[u8], local: &mut Local) {
+    // The library checks the handle's access, so this fails only if the publisher has closed the handle meanwhile.
     let Ok(channel) = store.opened(publisher, Kind::Channel, WRITE) else { return };
     let audience = local.inboxes.audience_of(channel.header.id, || channel.readers(local.node));
     local.inboxes.offer(&audience, || evt::items(events));

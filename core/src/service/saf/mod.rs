@@ -197,6 +197,7 @@ impl Saf {
     fn publish(&mut self, client: ClientId, handle: u64, event: &[u8]) {
         if !self.extend_batch(client, handle, event) {
             self.send_batch();
+            // Only a client that this service has disconnected has no connection.
             if let Ok(connection) = self.sessions.connection(client) {
                 self.batch.publisher = (connection.session, handle);
                 saf::evt::push_item(&mut self.batch.events, event);
@@ -383,7 +384,8 @@ impl Saf {
         }
     }
 
-    /// Sends the result of a call to its recipient. If `parts` is set, it replaces `reply`.
+    /// Sends the result of a call to its recipient. If `parts` is set, it replaces `reply`. The result is dropped if
+    /// the recipient has disconnected.
     fn complete(&mut self, call: u64, reply: Reply, parts: Option<Parts>, context: &mut Context<'_>) {
         self.subscribing.take_if(|subscribing| *subscribing == call);
         let Some(pending) = self.calls.end(call) else { return };

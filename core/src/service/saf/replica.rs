@@ -144,6 +144,7 @@ impl Replica {
                 Body::Queue { queue } => queue.receivers.retain(|receiver| receiver.call != call),
                 _ => {}
             }),
+            // Closing the handle has already ended the call.
             Some(Err(_)) => {}
         }
         // If the call has already completed, this second result is ignored.
