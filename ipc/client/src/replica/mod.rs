@@ -5,9 +5,11 @@
 //! recognized.
 
 mod forming;
+mod guarantee;
 mod image;
 mod log;
 mod machine;
+mod nodes;
 mod options;
 mod pending;
 mod protocol;

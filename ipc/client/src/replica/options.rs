@@ -15,15 +15,16 @@ pub enum Loss {
     /// No replica has any update, so the group starts from an initial state. That is expected only when the group
     /// starts for the first time.
     StartsEmpty {
-        /// How many nodes have no replica. Their state is adopted if they return before the first update.
+        /// How many nodes have no replica, including removed ones. Their state is adopted if they return before the
+        /// first update.
         absent: u64,
     },
-    /// At least half of the nodes have lost their state or have resumed a saved one, so the newest copy may lack the
-    /// latest updates.
+    /// At least half of the nodes have lost their state, have resumed a saved one, or were removed from the cluster. So
+    /// the newest copy may lack the latest updates.
     Restarts {
         /// The copy from which the group continues.
         from: Version,
-        /// How many nodes have no replica. One of them may have a newer copy.
+        /// How many nodes have no replica, including removed ones. One of them may have a newer copy.
         absent: u64,
     },
     /// This replica has applied updates that the group lacks, and is about to discard them.
@@ -43,8 +44,8 @@ impl fmt::Display for Loss {
             }
             Loss::Restarts { from, absent } => write!(
                 f,
-                "the replicas on at least half of the nodes have restarted, and the group continues from position {}, \
-                 which may lack the latest updates, with {absent} node(s) absent",
+                "the replicas on at least half of the nodes have restarted or were removed, and the group continues \
+                 from position {}, which may lack the latest updates, with {absent} node(s) absent",
                 from.stamp().position
             ),
             Loss::Discards { own, .. } => write!(

@@ -15,15 +15,18 @@
 //!   that some member has acknowledged within a view thus have no gap on any member, so a rank covers only those.
 //!
 //! A member that is stopped does not report. The others then *close* the view, which means that they form it without
-//! that member (see `forming`). Its late report starts the next view.
+//! that member (see `forming`). Its late report starts the next view. A reload that changes the cluster's nodes starts a
+//! view too (see `nodes`).
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::forming::{self, Forming};
 use super::log::{Content, Entry, Log};
+use super::nodes::NodeSets;
 use super::options::LossHandler;
 use super::queue::{Call, Queue};
-use super::report::{Extension, Rank, Report};
+use super::report::{Configuration, Extension, Rank, Report};
 use super::transfer::{Donation, Reception};
 use super::version::{Epoch, Position, Version};
 use super::view::{Cluster, View};
@@ -94,15 +97,16 @@ pub struct Protocol<T> {
     cluster: Cluster,
     quorate: bool,
     phase: Phase,
-    /// This field and the next two are the contents of this replica's report. The extension's version is taken from the
-    /// log for each report.
+    /// This field and the next three are the contents of this replica's report. The extension's version and
+    /// configuration are filled in for each report.
     rank: Rank,
+    log_sets: NodeSets,
     witnessed: Option<Rank>,
     extension: Extension,
     /// Whether this replica's report is sent and not delivered yet. A report is valid for whichever view delivers it,
     /// because its sender's rank cannot change while it is in flight.
     report_in_flight: bool,
-    /// Whether this replica has yet to send a `Restart` for a changed cluster size.
+    /// Whether this replica has yet to send a `Restart` for a change of the configured nodes.
     restart_is_due: bool,
     /// How long this replica waits for a silent member's report.
     report_timeout: Duration,
@@ -132,6 +136,7 @@ impl<T> Protocol<T> {
             // A saved state may lack entries that its node acknowledged after saving it, so it ranks like an initial
             // state.
             rank: Rank { epoch: Epoch::default(), position: version.position },
+            log_sets: NodeSets::default(),
             witnessed: None,
             log: Log::new(version.clone()),
             extension: Extension {
@@ -141,6 +146,7 @@ impl<T> Protocol<T> {
                 last_epoch: Epoch::default(),
                 last_history: 0,
                 version,
+                configuration: None,
             },
             report_in_flight: false,
             restart_is_due: false,
@@ -188,17 +194,21 @@ impl<T> Protocol<T> {
         self.quorate = quorate;
     }
 
-    /// Sets the size of the cluster after a reload. A changed size needs a new view, which a `Restart` message starts
-    /// at the same point for all members.
-    pub fn set_nodes(&mut self, nodes: u64, listed: &[u32]) {
-        self.restart_is_due |= std::mem::replace(&mut self.cluster.nodes, nodes) != nodes;
-        listed.clone_into(&mut self.cluster.listed);
+    /// Sets the configured nodes after a reload. A change needs a new view, which a `Restart` message starts at the same
+    /// point for all members. No view has to end for it before the first ring event, when `nodes` is 0.
+    pub fn set_nodes(&mut self, nodes: u64, listed: &BTreeSet<u32>) {
+        self.restart_is_due |= nodes > 0 && (self.cluster.nodes != nodes || self.cluster.listed != *listed);
+        self.cluster.nodes = nodes;
+        self.cluster.listed.clone_from(listed);
     }
 
     /// Applies a change of the group or the ring, and starts a view. After an error from this method or from
     /// `on_message`, the replica must stop.
     pub fn on_change(&mut self, change: impl FnOnce(&mut Cluster)) -> Result<()> {
+        let nodes = self.cluster.nodes;
         change(&mut self.cluster);
+        // A ring with unlisted nodes changes the cluster's size. A report in flight still has the previous size.
+        self.restart_is_due |= self.report_in_flight && self.cluster.nodes != nodes;
         self.phase = Phase::Forming(Forming::default());
         // A membership event lists at most 128 members, so this replica can be missing from it.
         self.cluster.members.contains(&self.me).then_some(()).ok_or(Error::Stopped("the group has too many members"))
@@ -317,7 +327,10 @@ impl<T> Protocol<T> {
         let Phase::Active(active) = &self.phase else { return };
         let Active { view, reception: None, .. } = &**active else { return };
         let acknowledged = view.acknowledged.and_then(|index| self.log.position(index));
-        self.rank = acknowledged.map_or(view.base, |position| Rank { epoch: view.epoch, position });
+        (self.rank, self.log_sets) = match acknowledged {
+            Some(position) => (Rank { epoch: view.epoch, position }, view.sets().clone()),
+            None => (view.base, view.base_sets().clone()),
+        };
     }
 
     /// Performs the steps that need the application's state: restores it, applies committed entries, and takes a
@@ -430,7 +443,9 @@ impl<T> Protocol<T> {
             // Before the first ring event, the number of nodes is not known.
             Phase::Forming(_) | Phase::Outside if !self.report_in_flight && self.cluster.nodes > 0 => {
                 let version = self.log.version(self.rank.position.index);
-                let extension = Some(Extension { version, ..self.extension.clone() });
+                let (listed, log_sets) = (self.cluster.listed.clone(), self.log_sets.clone());
+                let configuration = Some(Configuration { listed, log_sets });
+                let extension = Some(Extension { version, configuration, ..self.extension.clone() });
                 let report =
                     Report { rank: self.rank, witnessed: self.witnessed, nodes: self.cluster.nodes, extension };
                 self.report_in_flight = offer(Frame::Report(Box::new(report)))?;

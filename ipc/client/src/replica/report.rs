@@ -2,8 +2,9 @@
 //!
 //! `protocol` explains views and ranks, and `version` explains histories and epochs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::nodes::NodeSets;
 use super::version::{Epoch, Position, Version};
 use super::ReplicaId;
 use crate::Member;
@@ -53,6 +54,17 @@ pub struct Extension {
     pub last_history: u64,
     /// The version of the replica's log at the position in `Report::rank`.
     pub version: Version,
+    /// `None` from a replica of release 0.4.0.
+    pub configuration: Option<Configuration>,
+}
+
+/// The nodes that a replica's daemon lists now, and those under which its log was written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Configuration {
+    /// Empty if there is no nodelist.
+    pub listed: BTreeSet<u32>,
+    /// The sets of the log at `Report::rank`.
+    pub log_sets: NodeSets,
 }
 
 pub type Reports = BTreeMap<Member, Report>;
@@ -66,10 +78,23 @@ impl Report {
         self.extension.as_ref().map_or_else(|| Version::at(self.rank.position), |it| it.version.clone())
     }
 
+    pub fn listed(&self) -> Option<&BTreeSet<u32>> {
+        Some(&self.extension.as_ref()?.configuration.as_ref()?.listed)
+    }
+
+    pub fn log_sets(&self) -> Option<&NodeSets> {
+        Some(&self.extension.as_ref()?.configuration.as_ref()?.log_sets)
+    }
+
     /// Its version, if that can be compared with those of other histories.
     fn known_version(&self) -> Option<&Version> {
         Some(&self.extension.as_ref()?.version).filter(|it| it.has_known_history())
     }
+}
+
+/// The extensions of all reports; `None` if any is from release 0.3.0.
+pub fn extensions(reports: &Reports) -> Option<Vec<&Extension>> {
+    reports.values().map(|report| report.extension.as_ref()).collect()
 }
 
 /// The member with the latest log. In a tie, the lowest node id and pid wins. If the history of any log is unknown,

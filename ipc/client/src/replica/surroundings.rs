@@ -17,7 +17,7 @@ const REFRESH_RETRY: Duration = Duration::from_secs(1);
 pub struct Size {
     pub nodes: u64,
     /// Their ids, if there is a nodelist.
-    pub listed: Vec<u32>,
+    pub listed: BTreeSet<u32>,
 }
 
 pub struct Surroundings {
@@ -88,7 +88,7 @@ impl Surroundings {
 fn read_size(configuration: &Map) -> Result<Size> {
     let nodelist = configuration.entries("nodelist.node.")?;
     let ids = nodelist.iter().filter(|(key, _)| key.ends_with(".nodeid")).filter_map(|(_, id)| id.as_u64());
-    let listed = Vec::from_iter(ids.filter_map(|id| u32::try_from(id).ok()));
+    let listed = BTreeSet::from_iter(ids.filter_map(|id| u32::try_from(id).ok()));
     if !listed.is_empty() {
         return Ok(Size { nodes: listed.len() as u64, listed });
     }

@@ -1,15 +1,16 @@
 //! A view: one membership of the replicas (see `protocol`).
 //!
-//! This module decides from the members' reports whether the view may accept updates and which log it continues. It
-//! then tracks how much of that log is committed. A view is *guaranteed* if its base is certain to contain every
-//! committed entry; otherwise it starts a new history (see `version`).
+//! This module forms a view from the members' reports, on the terms that `guarantee` decides: it chooses the log that
+//! the view continues, its epoch and its history. It then tracks how much of that log is committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::guarantee::{self, Terms};
 use super::image::Format;
 use super::log::{Content, Entry, Roster};
-use super::report::{self, Extension, Rank, Report, Reports};
+use super::nodes::NodeSets;
+use super::report::{self, Extension, Rank, Reports};
 use super::version::{Epoch, Position, Version};
 use super::{Loss, ReplicaId, Wait};
 use crate::Member;
@@ -27,7 +28,7 @@ pub struct Cluster {
     /// How many nodes the cluster has; 0 until the first ring event.
     pub nodes: u64,
     /// The ids of the configured nodes; empty if they are unknown.
-    pub listed: Vec<u32>,
+    pub listed: BTreeSet<u32>,
 }
 
 impl Cluster {
@@ -49,60 +50,22 @@ pub struct View {
     base_version: Version,
     /// `None` if the view has a replica of release 0.3.0.
     pub roster: Option<Arc<Roster>>,
-    /// Whether the base is certain to have every committed entry.
-    is_guaranteed: bool,
-    /// The number of nodes without a replica.
-    absent: u64,
+    /// Once the first entry is committed, only the configured set remains in `terms.sets`.
+    terms: Terms,
     /// The highest index that any member has acknowledged.
     pub acknowledged: Option<u64>,
     /// The highest index that a majority of the nodes has acknowledged.
     pub committed: Option<u64>,
     /// The last acknowledgement of each member of the group, including those that have not reported.
     acks: BTreeMap<Member, Option<u64>>,
-    majority: usize,
 }
 
 impl View {
     /// Forms a view from the reports received so far, or returns what it must wait for.
     pub fn form(reports: &Reports, cluster: &Cluster) -> Result<View, Wait> {
-        let silent = cluster.silent(reports);
         let (donor, best) = report::latest(reports).ok_or(Wait::Daemon)?;
-        let nodes = reports.values().map(|report| report.nodes).max().unwrap_or(0);
-        let extensions: Option<Vec<&Extension>> = reports.values().map(|report| report.extension.as_ref()).collect();
-        let base_version = best.version();
-        // Counts the nodes with a `selected` report. A node with a silent member is not counted, because that member
-        // may represent the node in the next view.
-        let count = |selected: &dyn Fn(&Report) -> bool| {
-            let found = reports.iter().filter(|(_, report)| selected(report)).map(|(member, _)| member.node);
-            BTreeSet::from_iter(found.filter(|node| silent.iter().all(|it| it.node != *node))).len() as u64
-        };
-        // A member *vouches* if the donor's log is certain to have every committed entry that the member's node has
-        // acknowledged.
-        let vouches = |other: &Report| {
-            let last_history =
-                other.extension.as_ref().filter(|_| extensions.is_some()).map_or(0, |it| it.last_history);
-            let is_covered = |base: Rank| base.key() <= best.rank.key() && last_history <= base_version.history();
-            other.rank.is_live() || other.witnessed.is_some_and(is_covered)
-        };
-        let (present, vouching) = (count(&|_| true), count(&vouches));
-        // Any half of the nodes overlaps every majority. So if half of the nodes vouch, each committed entry was
-        // acknowledged by one of them, and the donor's log has it.
-        let (is_majority, is_guaranteed) = (present > nodes / 2, 2 * vouching >= nodes);
-        let waits_for_all = present < nodes && extensions.iter().flatten().any(|it| it.waits_for_all);
-        // The view may form without the silent members only if it is guaranteed, because one of them could otherwise
-        // hold the only copy of a committed entry. It must also have no replica of release 0.3.0, because that release
-        // waits for every report.
-        let can_close = is_majority && is_guaranteed && extensions.is_some();
-        if !silent.is_empty() && !can_close {
-            return Err(Wait::Replicas(silent));
-        } else if !is_majority {
-            return Err(Wait::MoreReplicas { present, nodes });
-        } else if !is_guaranteed && (waits_for_all || 2 * (present - vouching) < nodes) {
-            // Wait for the absent nodes. Unless a replica has set `waits_for_all`, the wait ends once half of the nodes
-            // have lost their state, because the nodes that still have theirs are then no majority.
-            let absent = cluster.listed.iter().copied().filter(|node| reports.keys().all(|it| it.node != *node));
-            return Err(Wait::AbsentNodes(absent.collect()));
-        }
+        let terms = guarantee::decide(reports, best, cluster)?;
+        let (extensions, base_version) = (report::extensions(reports), best.version());
         // The new epoch must exceed every epoch in which a participant took part, and not only the epochs in the
         // participants' ranks. A participant may have been in a view without getting its log, while a silent member got
         // that log and so has that view's epoch in its rank.
@@ -111,7 +74,7 @@ impl View {
         let epoch = Epoch { count: last.count.saturating_add(1), ..last };
         let participants = BTreeMap::from_iter(reports.iter().map(|(member, report)| (*member, report.id(*member))));
         let roster = extensions.map(|extensions| {
-            let history = history(&extensions, Some(base_version.history()).filter(|_| is_guaranteed), epoch);
+            let history = history(&extensions, Some(base_version.history()).filter(|_| terms.is_guaranteed), epoch);
             Arc::new(Roster { history, epoch, members: participants.values().copied().collect() })
         });
         Ok(View {
@@ -121,13 +84,21 @@ impl View {
             base: best.rank,
             base_version,
             roster,
-            is_guaranteed,
-            absent: nodes.saturating_sub(present),
+            terms,
             acknowledged: None,
             committed: None,
             acks: cluster.members.iter().map(|member| (*member, None)).collect(),
-            majority: usize::try_from(nodes / 2 + 1).unwrap_or(usize::MAX),
         })
+    }
+
+    /// The sets of a log that ends at its base.
+    pub fn base_sets(&self) -> &NodeSets {
+        &self.terms.base_sets
+    }
+
+    /// The sets of a log that has entries of this view.
+    pub fn sets(&self) -> &NodeSets {
+        &self.terms.sets
     }
 
     /// Whether it has formed without some members.
@@ -159,9 +130,9 @@ impl View {
     /// The possible loss of updates that concerns all participants. It is `None` if the view's base is certain to have
     /// every committed entry.
     pub fn shared_loss(&self) -> Option<Loss> {
-        (!self.is_guaranteed).then(|| match self.base_version.has_updates() {
-            true => Loss::Restarts { from: self.base_version.clone(), absent: self.absent },
-            false => Loss::StartsEmpty { absent: self.absent },
+        (!self.terms.is_guaranteed).then(|| match self.base_version.has_updates() {
+            true => Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent },
+            false => Loss::StartsEmpty { absent: self.terms.absent },
         })
     }
 
@@ -174,7 +145,7 @@ impl View {
         let is_same_history = own.history() == self.base_version.history() || !own.has_known_history();
         let covered =
             if is_same_history { self.base.position.index } else { self.base_version.last_update_of_unknown_history() };
-        let is_included = self.base_version.includes(own) || self.is_guaranteed && own.last_update() <= covered;
+        let is_included = self.base_version.includes(own) || self.terms.is_guaranteed && own.last_update() <= covered;
         (!is_included).then(|| Loss::Discards { own: own.clone(), adopted: self.base_version.clone() })
     }
 
@@ -197,9 +168,16 @@ impl View {
         for (member, ack) in &self.acks {
             by_node.entry(member.node).and_modify(|least| *least = (*least).min(*ack)).or_insert(*ack);
         }
-        let mut held = Vec::from_iter(by_node.into_values());
-        held.sort_unstable();
-        self.committed = self.committed.max(held.into_iter().nth_back(self.majority - 1).flatten());
+        // Every acknowledgement covers the view's first entry. The earlier sets must commit only that one.
+        let sets = &mut self.terms.sets;
+        if let [earlier @ .., configured] = &sets[..] {
+            if !earlier.is_empty() && sets.iter().all(|set| set.committed(&by_node).is_some()) {
+                *sets = NodeSets::from([configured.clone()]);
+            }
+        }
+        if let [configured] = &sets[..] {
+            self.committed = self.committed.max(configured.committed(&by_node));
+        }
     }
 }
 

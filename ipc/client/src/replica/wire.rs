@@ -1,8 +1,9 @@
 //! The messages between replicas: a version byte, a type byte, and little-endian 64-bit fields.
 //!
-//! Replicas of release 0.3.0 ignore any bytes after the fields that they know, so extensions are appended.
+//! Replicas of all releases ignore any bytes after the fields that they know, so extensions are appended.
 
-use super::report::{Extension, Rank, Report};
+use super::nodes::{id_fields, take_ids, NodeSet, SETS_MAX};
+use super::report::{Configuration, Extension, Rank, Report};
 use super::version::{Epoch, Position, Version};
 
 const VERSION: u8 = 1;
@@ -19,6 +20,10 @@ const NOT_WITNESSED: Rank =
 pub enum Frame<'a> {
     /// Type 1: the number of nodes, the rank, the witnessed rank, and the extension in the order of its fields. A rank
     /// is the ring number and count of its epoch, its index and its digest.
+    ///
+    /// The report of release 0.3.0 ends before the extension, and that of 0.4.0 before the extension's configuration.
+    /// The configuration is the number of listed nodes, their ids, the number of the log's sets, and those sets. A set
+    /// is its size, the number of its named nodes, and their ids.
     Report(Box<Report>),
     /// Type 2: the id and the update. Type 3, a barrier: the id.
     Entry { id: u64, update: Option<&'a [u8]> },
@@ -84,6 +89,10 @@ fn report_fields(report: &Report) -> Vec<u64> {
         fields.extend([it.incarnation, it.started, it.waits_for_all.into()]);
         fields.extend([it.last_epoch.ring, it.last_epoch.count, it.last_history]);
         fields.extend(it.version.fields());
+        if let Some(Configuration { listed, log_sets }) = &it.configuration {
+            fields.extend(id_fields(listed).chain([log_sets.len() as u64]));
+            fields.extend(log_sets.iter().flat_map(NodeSet::fields));
+        }
     }
     fields
 }
@@ -102,7 +111,15 @@ fn take_extension(bytes: &mut &[u8]) -> Option<Extension> {
         last_epoch: take_epoch(bytes)?,
         last_history: take_u64(bytes)?,
         version: Version::take(bytes)?,
+        configuration: take_configuration(bytes),
     })
+}
+
+fn take_configuration(bytes: &mut &[u8]) -> Option<Configuration> {
+    let listed = take_ids(bytes)?;
+    let count = take_u64(bytes).filter(|count| *count <= SETS_MAX as u64)?;
+    let log_sets = (0..count).map(|_| NodeSet::take(bytes)).collect::<Option<_>>()?;
+    Some(Configuration { listed, log_sets })
 }
 
 fn take_rank(bytes: &mut &[u8]) -> Option<Rank> {

@@ -139,3 +139,15 @@ fn stamps_grow_when_a_stale_copy_from_a_node_with_a_fast_clock_is_adopted() {
     world.split(&[1; 3]);
     assert!(world.update(2) && stamp(&world, 2) > before);
 }
+
+#[test]
+fn a_saved_copy_beside_a_stale_replica_waits_for_the_node_that_has_kept_the_state() {
+    let mut world = World::new(1, 3);
+    world.split(&[1, 2, 2]);
+    assert!(world.update(1));
+    world.save(world.on(1));
+    assert!(world.update(1));
+    world.restart(1);
+    world.split(&[1, 1, 2]);
+    assert_eq!(world.readiness()[0], Err(Error::Unavailable(Wait::AbsentNodes(vec![2]))));
+}

@@ -1,6 +1,9 @@
 //! The replication protocol on a simulated group.
 
+mod changes;
+mod checks;
 mod losses;
+mod operator;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,7 +42,7 @@ fn finish(world: &mut World) -> BTreeSet<u32> {
     assert!(world.readiness().iter().all(Result::is_ok), "{:?}", world.readiness());
     assert!(world.processes.keys().all(|member| world.open_calls[member] == 0), "a call has no result");
     let [history] = Vec::from_iter(world.histories())[..] else { panic!("the replicas differ") };
-    world.check_survival(history, world.succeeded.len());
+    world.processes.keys().for_each(|member| world.check_survival(*member, world.succeeded.len()));
     let values = BTreeSet::from_iter(history.as_chunks().0.iter().map(|bytes| u32::from_le_bytes(*bytes)));
     // Each update has 4 bytes and a unique value. None may be applied twice, or after its call was refused.
     assert!(4 * values.len() == history.len() && values.is_disjoint(&world.refused));
@@ -216,8 +219,9 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
             version.mark_written();
         }
         let (rank, last_epoch, last_history) = (Rank { epoch, position: version.position }, epoch, history);
+        let (incarnation, started, waits_for_all, configuration) = (1, 0, false, None);
         let extension =
-            Extension { incarnation: 1, started: 0, waits_for_all: false, last_epoch, last_history, version };
+            Extension { incarnation, started, waits_for_all, last_epoch, last_history, version, configuration };
         Report { rank, witnessed: None, nodes: 3, extension: Some(extension) }
     };
     for updates in [0, 1] {

@@ -1,7 +1,7 @@
 //! A simulated group with partitions, gaps, crashes, stopped processes, backpressure and failing snapshots.
 //!
-//! The simulation runs the real `Protocol` for each process, and checks after every step that the replicas agree and
-//! that no update is lost without a report to the application.
+//! The simulation runs the real `Protocol` for each process. `checks` has what must hold after every step, and
+//! `operator` changes the cluster's nodes.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -12,8 +12,10 @@ use std::time::{Duration, Instant};
 
 use evensong_lab::dice::Dice;
 
+use super::checks::Success;
+use super::operator::{Nodelist, Nodelists};
 use crate::replica::protocol::{Current, Outcome, Protocol};
-use crate::{Error, Loss, Member, OnLoss, ReplicaId, ReplicaOptions, Result, Stamp, StateMachine, Update, Version};
+use crate::{Loss, Member, OnLoss, ReplicaId, ReplicaOptions, Result, Stamp, StateMachine, Update, Version};
 
 thread_local!(static TRANSFERS_FAIL: Cell<bool> = const { Cell::new(false) });
 thread_local!(pub static SNAPSHOTS: Cell<usize> = const { Cell::new(0) });
@@ -23,7 +25,7 @@ thread_local!(pub static SNAPSHOTS: Cell<usize> = const { Cell::new(0) });
 #[derive(Clone, Default)]
 pub struct History {
     pub bytes: Vec<u8>,
-    digest: u64,
+    pub digest: u64,
 }
 
 impl History {
@@ -33,12 +35,12 @@ impl History {
 }
 
 impl StateMachine for History {
-    type Output = usize;
+    type Output = (usize, Stamp);
 
-    fn execute(&mut self, update: Update<'_>) -> usize {
+    fn execute(&mut self, update: Update<'_>) -> (usize, Stamp) {
         self.mix((update.sender, update.stamp));
         self.bytes.extend_from_slice(update.data);
-        self.bytes.len()
+        (self.bytes.len(), update.stamp)
     }
 
     fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
@@ -64,12 +66,15 @@ pub enum Delivery {
     Message(Member, Vec<u8>),
     Left(Member),
     Members(Vec<Member>),
-    Ring(u64),
+    /// The sequence number of a ring, and how many nodes it has.
+    Ring(u64, usize),
+    Reload(Nodelist),
 }
 
 pub enum Call {
-    /// An update, with its value and the number of losses that were reported before its submission.
-    Update(u32, usize),
+    /// An update, with the numbers of losses that were reported and of updates that had succeeded before its
+    /// submission.
+    Update { value: u32, losses: usize, successes: usize },
     /// A read, with the number of updates that had succeeded before its submission.
     Read(usize),
 }
@@ -79,14 +84,44 @@ pub struct Process {
     pub current: Current<History>,
     events: VecDeque<Delivery>,
     pub sent: VecDeque<Vec<u8>>,
-    losses: mpsc::Receiver<Loss>,
+    /// The nodelist and the size of the ring, as far as the process has received them.
+    listed: Nodelist,
+    ring_size: usize,
+    pub losses: mpsc::Receiver<Loss>,
     /// The updates that it has applied, and must not lose unless its application is told.
-    held: Vec<u8>,
+    pub held: Vec<u8>,
     /// Whether its application was told of a `Loss::Discards` since the replica was last ready.
-    is_warned: bool,
+    pub is_warned: bool,
     /// Whether the replica has been ready at least once.
     pub has_recovered: bool,
     pub is_stopped: bool,
+}
+
+impl Process {
+    /// The size of the cluster and the ids of its nodes, as `Worker` passes them to the protocol.
+    fn configuration(&self, hides_ids: bool) -> (u64, Nodelist) {
+        let nodes = if self.ring_size == 0 { 0 } else { self.ring_size.max(self.listed.len()) };
+        (nodes as u64, if hides_ids { Nodelist::new() } else { self.listed.clone() })
+    }
+
+    fn receive(&mut self, delivery: Delivery, hides_ids: bool, now: Instant) -> Result<()> {
+        match delivery {
+            Delivery::Message(sender, bytes) => self.protocol.on_message(sender, &bytes, now),
+            Delivery::Left(left) => self.protocol.on_change(|cluster| cluster.members.retain(|member| *member != left)),
+            Delivery::Members(members) => self.protocol.on_change(|cluster| cluster.members = members),
+            Delivery::Ring(ring, size) => {
+                self.ring_size = size;
+                let (nodes, listed) = self.configuration(hides_ids);
+                self.protocol.on_change(|cluster| (cluster.ring, cluster.nodes, cluster.listed) = (ring, nodes, listed))
+            }
+            Delivery::Reload(listed) => {
+                self.listed = listed;
+                let (nodes, listed) = self.configuration(hides_ids);
+                self.protocol.set_nodes(nodes, &listed);
+                Ok(())
+            }
+        }
+    }
 }
 
 pub struct World {
@@ -94,6 +129,10 @@ pub struct World {
     pub now: Instant,
     /// Whether updates may be lost: any process may crash, and daemons may lose their ring sequence numbers.
     pub allows_loss: bool,
+    /// Whether replicas have reported a loss while other nodes could be a majority of another nodelist. Two histories
+    /// can then go on side by side, and neither has the other's updates.
+    pub has_rivals: bool,
+    pub nodelists: Nodelists,
     /// The `wait_for_all` option of the next process that resumes a saved state.
     waits_for_all: bool,
     /// The partition of each node.
@@ -109,10 +148,8 @@ pub struct World {
     /// false.
     pub applied: Vec<u8>,
     /// The digest of the state at each stamp.
-    digests: BTreeMap<Stamp, u64>,
-    /// For each update that has succeeded: the state's bytes up to and including that update, and the number of losses
-    /// that were reported before its submission.
-    pub succeeded: Vec<(Vec<u8>, usize)>,
+    pub digests: BTreeMap<Stamp, u64>,
+    pub succeeded: Vec<Success>,
     pub losses: Vec<(Member, Loss)>,
     /// The values of the updates that have failed for certain.
     pub refused: BTreeSet<u32>,
@@ -127,6 +164,8 @@ impl World {
             dice: Dice(seed),
             now: Instant::now(),
             allows_loss: false,
+            has_rivals: false,
+            nodelists: Nodelists::new(nodes),
             waits_for_all: false,
             parts: vec![4; nodes],
             numbers: vec![4; nodes],
@@ -150,6 +189,7 @@ impl World {
         world
     }
 
+    /// The number of nodes, including those that were shut down.
     pub fn nodes(&self) -> usize {
         self.parts.len()
     }
@@ -183,8 +223,20 @@ impl World {
         self.deliver(&self.members(part), &Delivery::Members(self.members(part)));
     }
 
-    /// Starts a process, from the state that its node has saved if there is one.
+    /// Whether two nodes are in the same partition.
+    pub fn is_beside(&self, node: u32, other: u32) -> bool {
+        self.parts[node as usize] == self.parts[other as usize]
+    }
+
+    fn ring(&self, node: u32) -> Delivery {
+        let running = (0..self.nodes() as u32).filter(|other| self.nodelists.active(*other).is_some());
+        Delivery::Ring(self.numbers[node as usize], running.filter(|other| self.is_beside(node, *other)).count())
+    }
+
+    /// Starts a process, from the state that its node has saved if there is one. Does nothing on a node that was shut
+    /// down.
     pub fn start(&mut self, node: u32) {
+        let Some(listed) = self.nodelists.active(node).cloned() else { return };
         self.counter += 1;
         let (member, (loss_sender, losses)) = (Member { node, pid: self.counter }, mpsc::channel());
         let options =
@@ -202,6 +254,8 @@ impl World {
             current,
             events: VecDeque::new(),
             sent: VecDeque::new(),
+            listed,
+            ring_size: 0,
             losses,
             held,
             is_warned: false,
@@ -211,7 +265,7 @@ impl World {
         self.processes.insert(member, process);
         self.open_calls.insert(member, 0);
         self.announce(self.part(member));
-        self.deliver(&[member], &Delivery::Ring(self.numbers[node as usize]));
+        self.deliver(&[member], &self.ring(node));
     }
 
     pub fn save(&mut self, member: Member) {
@@ -223,7 +277,7 @@ impl World {
     /// With `allows_loss`, it is enough that any other process remains. Returns whether the process has ended.
     fn crash(&mut self, member: Member) -> bool {
         let others = self.processes.iter().filter(|(other, process)| **other != member && process.has_recovered);
-        let keeps_guarantee = 2 * BTreeSet::from_iter(others.map(|(other, _)| other.node)).len() > self.nodes();
+        let keeps_guarantee = self.nodelists.is_majority(&others.map(|(other, _)| other.node).collect());
         (keeps_guarantee || self.allows_loss && self.processes.len() > 1) && self.processes.remove(&member).is_some()
     }
 
@@ -291,8 +345,17 @@ impl World {
             let number = nodes.iter().map(|node| self.numbers[*node]).max().expect("a node") + 4;
             nodes.iter().for_each(|node| self.numbers[*node] = number);
             self.announce(part);
-            self.deliver(&self.members(part), &Delivery::Ring(number));
+            self.deliver(&self.members(part), &self.ring(nodes[0] as u32));
         }
+    }
+
+    /// Moves a node, which may be a new one, to the partition of node `beside`. All partitions form new rings.
+    pub fn connect(&mut self, node: u32, beside: u32) {
+        let count = self.nodes().max(node as usize + 1);
+        self.parts.resize(count, 0);
+        self.numbers.resize(count, 4);
+        self.parts[node as usize] = self.parts[beside as usize];
+        self.form_rings(self.parts.clone());
     }
 
     /// Moves node `n` to the partition `parts[n]`, with no message in flight, and lets the replicas settle. Nodes count
@@ -304,7 +367,7 @@ impl World {
 
     pub fn submit(&mut self, member: Member, update: Vec<u8>, value: u32, deadline: Option<Instant>) {
         *self.open_calls.entry(member).or_default() += 1;
-        let call = Call::Update(value, self.losses.len());
+        let call = Call::Update { value, losses: self.losses.len(), successes: self.succeeded.len() };
         self.process(member).protocol.submit(Some(update), deadline, call);
     }
 
@@ -332,21 +395,17 @@ impl World {
 
     /// Lets a process take at most `events` events, and send at most `space` messages. A stopped process does nothing.
     pub fn run(&mut self, member: Member, events: usize, mut space: usize) {
-        let (now, nodes) = (self.now, self.nodes() as u64);
-        let Process { protocol, current, events: queue, sent, is_stopped: false, .. } = self.process(member) else {
+        let (now, hides_ids) = (self.now, self.nodelists.hides_ids);
+        if self.process(member).is_stopped {
             return;
-        };
-        for delivery in queue.drain(..events.min(queue.len())) {
-            let handled = match delivery {
-                Delivery::Message(sender, bytes) => protocol.on_message(sender, &bytes, now),
-                Delivery::Left(left) => protocol.on_change(|cluster| cluster.members.retain(|member| *member != left)),
-                Delivery::Members(members) => protocol.on_change(|cluster| cluster.members = members),
-                Delivery::Ring(ring) => protocol.on_change(|cluster| {
-                    (cluster.ring, cluster.nodes, cluster.listed) = (ring, nodes, Vec::from_iter(0..nodes as u32));
-                }),
-            };
-            assert_eq!(handled, Ok(()));
         }
+        for _ in 0..events {
+            let process = self.process(member);
+            let Some(delivery) = process.events.pop_front() else { break };
+            assert_eq!(process.receive(delivery, hides_ids, now), Ok(()));
+            self.collect_losses(member);
+        }
+        let Process { protocol, current, sent, .. } = self.process(member);
         let mut ended = Vec::new();
         protocol.advance(current, now, |call, outcome| ended.push((call.caller, outcome)));
         let send = |frame: &[u8]| {
@@ -357,50 +416,6 @@ impl World {
         ended.extend(protocol.take_failed().into_iter().map(|(call, error)| (call.caller, Outcome::Failed(error))));
         self.check_state(member);
         ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
-    }
-
-    fn check_state(&mut self, member: Member) {
-        let process = self.processes.get_mut(&member).expect("a process");
-        for loss in process.losses.try_iter() {
-            assert!(self.allows_loss, "a loss was reported although the faults permit none: {loss}");
-            process.is_warned |= matches!(loss, Loss::Discards { .. });
-            self.losses.push((member, loss));
-        }
-        let Current { state: History { bytes, digest }, version, .. } = &process.current;
-        let known = self.digests.entry(version.stamp()).or_insert(*digest);
-        assert_eq!(known, digest, "two state machines differ at the same stamp");
-        if process.protocol.readiness().is_ok() {
-            assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
-            (process.held, process.is_warned, process.has_recovered) = (bytes.clone(), false, true);
-        }
-        if !self.allows_loss {
-            assert!(bytes.starts_with(&self.applied) || self.applied.starts_with(bytes), "the replicas diverge");
-            self.applied.extend(bytes.get(self.applied.len()..).unwrap_or_default());
-        }
-    }
-
-    fn check_call(&mut self, member: Member, call: Call, outcome: Outcome<usize>) {
-        *self.open_calls.entry(member).or_default() -= 1;
-        let bytes = &self.processes[&member].current.state.bytes;
-        match (call, outcome) {
-            (Call::Update(value, losses), Outcome::Applied(len)) => {
-                assert!(bytes[..len].ends_with(&value.to_le_bytes()));
-                self.succeeded.push((bytes[..len].to_vec(), losses));
-            }
-            (Call::Update(..), Outcome::Failed(Error::UnknownOutcome)) => self.unknown += 1,
-            (Call::Update(value, _), Outcome::Failed(_)) => _ = self.refused.insert(value),
-            (Call::Read(before), Outcome::Passed(_)) => self.check_survival(bytes, before),
-            (Call::Read(_), Outcome::Failed(error)) => assert_ne!(error, Error::UnknownOutcome),
-            _ => panic!("an update got the outcome of a read, or the reverse"),
-        }
-    }
-
-    /// Checks the first `count` successful updates: each is in `history`, or a loss was reported after it was
-    /// submitted.
-    pub fn check_survival(&self, history: &[u8], count: usize) {
-        for (prefix, losses) in &self.succeeded[..count] {
-            assert!(history.starts_with(prefix) || self.losses.len() > *losses, "an update was lost silently");
-        }
     }
 
     /// Runs all processes until nothing is in flight, without letting time pass.
@@ -434,14 +449,15 @@ impl World {
             4..=6 => self.repartition(2),
             7 => self.repartition(3),
             8..=10 if self.crash(member) => self.announce(self.part(member)),
-            11..=16 if self.processes.len() <= self.nodes() => self.start(node),
+            11..=16 if self.processes.len() <= self.nodelists.latest().len() => self.start(node),
             17 => {
-                let (nodes, protocol) = (self.nodes() as u64, &mut self.process(member).protocol);
+                let (nodes, listed) = self.processes[&member].configuration(self.nodelists.hides_ids);
+                let protocol = &mut self.process(member).protocol;
                 // Simulate a reload. A change in the number of nodes makes the replicas start a new view, even if the
                 // number is changed back at once.
                 if protocol.readiness().is_ok() {
-                    protocol.set_nodes(nodes + 1, &[]);
-                    protocol.set_nodes(nodes, &[]);
+                    protocol.set_nodes(nodes + 1, &listed);
+                    protocol.set_nodes(nodes, &listed);
                 }
             }
             18..=32 => TRANSFERS_FAIL.set(self.dice.below(8) == 0),

@@ -1,0 +1,82 @@
+//! What must hold after every step of the simulated group, as its applications see it.
+//!
+//! Replicas agree. An acknowledged update survives, and later ones have greater stamps, unless a loss was reported and a
+//! new history has begun.
+
+use std::collections::BTreeSet;
+
+use super::world::{Call, History, World};
+use crate::replica::protocol::{Current, Outcome};
+use crate::{Error, Loss, Member, Stamp};
+
+/// An update that has succeeded.
+pub struct Success {
+    /// The state's bytes up to and including the update.
+    prefix: Vec<u8>,
+    stamp: Stamp,
+    /// The number of losses that were reported before its submission.
+    losses: usize,
+}
+
+impl World {
+    /// Records the losses that a replica has reported since the last event.
+    pub fn collect_losses(&mut self, member: Member) {
+        let process = self.processes.get_mut(&member).expect("a process");
+        for loss in process.losses.try_iter() {
+            assert!(self.allows_loss, "a loss was reported although the faults permit none: {loss}");
+            process.is_warned |= matches!(loss, Loss::Discards { .. });
+            let nodes = BTreeSet::from_iter(process.protocol.members().map(|id| id.node));
+            self.has_rivals |= self.nodelists.allows_rival(&nodes);
+            self.losses.push((member, loss));
+        }
+    }
+
+    pub fn check_state(&mut self, member: Member) {
+        let process = self.processes.get_mut(&member).expect("a process");
+        let Current { state: History { bytes, digest }, version, .. } = &process.current;
+        let known = self.digests.entry(version.stamp()).or_insert(*digest);
+        assert_eq!(known, digest, "two state machines differ at the same stamp");
+        if process.protocol.readiness().is_ok() {
+            assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
+            (process.held, process.is_warned, process.has_recovered) = (bytes.clone(), false, true);
+        }
+        if !self.allows_loss {
+            assert!(bytes.starts_with(&self.applied) || self.applied.starts_with(bytes), "the replicas diverge");
+            self.applied.extend(bytes.get(self.applied.len()..).unwrap_or_default());
+        }
+    }
+
+    pub fn check_call(&mut self, member: Member, call: Call, outcome: Outcome<(usize, Stamp)>) {
+        *self.open_calls.entry(member).or_default() -= 1;
+        let bytes = &self.processes[&member].current.state.bytes;
+        match (call, outcome) {
+            (Call::Update { value, losses, successes }, Outcome::Applied((len, stamp))) => {
+                assert!(bytes[..len].ends_with(&value.to_le_bytes()));
+                for earlier in &self.succeeded[..successes] {
+                    assert!(earlier.stamp < stamp || self.is_excused(earlier, stamp), "a token has fallen silently");
+                }
+                self.succeeded.push(Success { prefix: bytes[..len].to_vec(), stamp, losses });
+            }
+            (Call::Update { .. }, Outcome::Failed(Error::UnknownOutcome)) => self.unknown += 1,
+            (Call::Update { value, .. }, Outcome::Failed(_)) => _ = self.refused.insert(value),
+            (Call::Read(before), Outcome::Passed(_)) => self.check_survival(member, before),
+            (Call::Read(_), Outcome::Failed(error)) => assert_ne!(error, Error::UnknownOutcome),
+            _ => panic!("an update got the outcome of a read, or the reverse"),
+        }
+    }
+
+    /// Checks that the state of a replica has the first `count` successful updates, or that their loss is excused.
+    pub fn check_survival(&self, member: Member, count: usize) {
+        let Current { state, version, .. } = &self.processes[&member].current;
+        for success in &self.succeeded[..count] {
+            let has_survived = state.bytes.starts_with(&success.prefix);
+            assert!(has_survived || self.is_excused(success, version.stamp()), "an update was lost silently");
+        }
+    }
+
+    /// Whether a state at `stamp` may lack this update. It must belong to another history, and a loss must have been
+    /// reported after the update's submission. A rival history has reported its loss once, when it began.
+    fn is_excused(&self, success: &Success, stamp: Stamp) -> bool {
+        success.stamp.history != stamp.history && (self.losses.len() > success.losses || self.has_rivals)
+    }
+}
