@@ -96,8 +96,7 @@ impl<S: StateMachine> AsyncReplica<S> {
             self.push(request).await?;
             let restores = pending.finish().await?;
             let attempt = |current: &Current<S>| {
-                let state = current.state_after(restores)?;
-                read.take().map(|read| read(state))
+                Ok(current.state_after(restores)?.and_then(|state| read.take().map(|read| read(state))))
             };
             if let Some(result) = self.inspect(attempt).await? {
                 return Ok(result);
@@ -105,15 +104,15 @@ impl<S: StateMachine> AsyncReplica<S> {
         }
     }
 
-    /// As [`Replica::read_local`](crate::Replica::read_local). It fails only if the state is locked for the whole
-    /// timeout.
+    /// As [`Replica::read_local`](crate::Replica::read_local). It fails if the state is locked for the whole timeout,
+    /// or if a method of the state has panicked.
     pub async fn read_local<R>(&self, read: impl FnOnce(&S) -> R) -> Result<R> {
-        self.inspect(|current| read(&current.state)).await
+        self.read_with_version(|state, _| read(state)).await
     }
 
     /// As [`Replica::read_with_version`](crate::Replica::read_with_version).
     pub async fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
-        self.inspect(|current| read(&current.state, &current.version)).await
+        self.inspect(|current| current.intact().map(|(state, version)| read(state, version))).await
     }
 
     async fn push(&self, request: Request<S::Output>) -> Result<()> {
@@ -121,11 +120,11 @@ impl<S: StateMachine> AsyncReplica<S> {
         self.wait_for(self.timeout, |inbox| inbox.push(&mut request)).await
     }
 
-    async fn inspect<R>(&self, read: impl FnOnce(&Current<S>) -> R) -> Result<R> {
+    async fn inspect<R>(&self, read: impl FnOnce(&Current<S>) -> Result<R>) -> Result<R> {
         let start = Instant::now();
         loop {
             if let Some(current) = self.shared.current.try_lock() {
-                return Ok(read(&current));
+                return read(&current);
             }
             if start.elapsed() >= self.timeout {
                 return Err(Error::Unavailable(Wait::State));

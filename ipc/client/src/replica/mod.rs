@@ -4,6 +4,7 @@
 //! thread feeds the group's events to `protocol`, which explains the algorithm. `version` explains how losses are
 //! recognized.
 
+mod current;
 mod forming;
 mod guarantee;
 mod image;
@@ -33,10 +34,10 @@ use std::time::Duration;
 use evensong_proto::request::JOIN_EXPENDABLE;
 use parking_lot::MutexGuard;
 
+pub(crate) use self::current::Current;
 pub use self::machine::{ReplicaId, Stamp, State, StateMachine, Update};
 pub use self::options::{Loss, OnLoss, ReplicaOptions};
 pub use self::pending::Pending;
-pub(crate) use self::protocol::Current;
 #[cfg(feature = "tokio")]
 pub(crate) use self::shared::Inbox;
 pub(crate) use self::shared::{Request, Shared};
@@ -179,13 +180,13 @@ impl<S: StateMachine> Replica<S> {
         self.timeout = timeout;
     }
 
-    /// The members, the version of the state, and what the replica waits for.
+    /// The members, the version of the state, and what the replica waits for or why it has stopped.
     pub fn status(&self) -> Status {
         self.shared.status()
     }
 
     /// Waits until the state or the status has changed since `seen`, and returns the new status. Returns `None` if
-    /// neither has changed within `timeout`.
+    /// neither has changed within `timeout`, and [`Status::failure`] as an error once the replica has stopped.
     ///
     /// Several changes may be reported as one. To see every update, let the [`StateMachine`] send each one to a channel
     /// of the application.
@@ -217,14 +218,14 @@ impl<S: StateMachine> Replica<S> {
             let (request, pending) = self.shared.prepare_barrier(self.timeout);
             self.push(request)?;
             let restores = pending.wait()?;
-            if let Some(state) = self.lock()?.state_after(restores) {
+            if let Some(state) = self.lock()?.state_after(restores)? {
                 return Ok(read(state));
             }
         }
     }
 
     /// Reads this replica's state without asking the others, also without quorum. It may be out of date, or still
-    /// `initial`.
+    /// `initial`. After a panic in a method of the state, it is as that method has left it, and must not be saved.
     ///
     /// The call waits for as long as a method of the state runs; [`Replica::read_with_version`] is the form with a
     /// timeout. Updates wait while the closure `read` runs, so the closure must not call this replica.
@@ -234,9 +235,11 @@ impl<S: StateMachine> Replica<S> {
 
     /// As [`Replica::read_local`], with the version of the state, so that the application can save both.
     ///
-    /// It fails only if the state is locked for the whole timeout, and the error then names [`Wait::State`].
+    /// It also works after the replica has stopped, unless a method of the state has panicked: that state matches no
+    /// version, so the call returns [`Error::Stopped`]. If the state is locked for the whole timeout, the error names
+    /// [`Wait::State`].
     pub fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
-        self.lock().map(|current| read(&current.state, &current.version))
+        self.lock()?.intact().map(|(state, version)| read(state, version))
     }
 
     fn lock(&self) -> Result<MutexGuard<'_, Current<S>>> {

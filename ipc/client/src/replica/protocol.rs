@@ -19,8 +19,10 @@
 //! view too (see `nodes`).
 
 use std::collections::BTreeSet;
+use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::{Duration, Instant};
 
+use super::current::Current;
 use super::forming::{self, Forming};
 use super::log::{Content, Entry, Log};
 use super::nodes::NodeSets;
@@ -44,25 +46,6 @@ const IN_FLIGHT_MAX: usize = 128 << 20;
 /// How long a recipient waits for a silent donor before it starts a view, which leaves a stopped donor out. The time
 /// doubles with each attempt, because the donor may just be slow to take its snapshot.
 const DONOR_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The application's state, with its version and change counters.
-pub struct Current<S> {
-    pub state: S,
-    pub version: Version,
-    /// How many times a snapshot has replaced the state.
-    pub restores: u64,
-    /// How many times an update, a member list or a snapshot has been applied to the state.
-    pub changes: u64,
-}
-
-impl<S> Current<S> {
-    /// The state for a read. `restores` is the value that the field of that name had when the read's barrier entry was
-    /// applied. Returns `None` if a snapshot has replaced the state since, because the state can then be older than the
-    /// barrier until the entries after the snapshot are applied again.
-    pub fn state_after(&self, restores: u64) -> Option<&S> {
-        (self.restores == restores).then_some(&self.state)
-    }
-}
 
 /// How a call has ended.
 pub enum Outcome<O> {
@@ -162,7 +145,7 @@ impl<T> Protocol<T> {
 
     /// Wraps the state with which this replica starts.
     pub fn adopt<S>(&self, state: S) -> Current<S> {
-        Current { state, version: self.version().clone(), restores: 0, changes: 0 }
+        Current::new(state, self.version().clone())
     }
 
     pub fn id(&self) -> ReplicaId {
@@ -298,7 +281,9 @@ impl<T> Protocol<T> {
         let base = view.base.position;
         let has_base = self.log.contains(base);
         for loss in view.shared_loss().into_iter().chain(view.loss_of(self.log.start()).filter(|_| !has_base)) {
-            if (self.on_loss)(&loss) == OnLoss::Stop {
+            // The panic hook has printed the message of a panic, here and in `advance`.
+            let answer = catch_unwind(AssertUnwindSafe(|| (self.on_loss)(&loss)));
+            if answer.map_err(|_| Error::Stopped("its loss handler has panicked"))? == OnLoss::Stop {
                 return Err(Error::Lost(Box::new(loss)));
             }
             self.loss = Some(loss);
@@ -334,8 +319,18 @@ impl<T> Protocol<T> {
     }
 
     /// Performs the steps that need the application's state: restores it, applies committed entries, and takes a
-    /// requested snapshot.
+    /// requested snapshot. Fails if the state panics, and the replica must then stop.
     pub fn advance<S: StateMachine>(
+        &mut self,
+        current: &mut Current<S>,
+        now: Instant,
+        finish: impl FnMut(Call<T>, Outcome<S::Output>),
+    ) -> Result<()> {
+        current.has_panicked |= catch_unwind(AssertUnwindSafe(|| self.call_state(current, now, finish))).is_err();
+        current.intact().map(drop)
+    }
+
+    fn call_state<S: StateMachine>(
         &mut self,
         current: &mut Current<S>,
         now: Instant,

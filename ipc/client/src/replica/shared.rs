@@ -10,8 +10,9 @@ use std::time::{Duration, Instant};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Condvar, Mutex};
 
+use super::current::Current;
 use super::pending::{self, Pending, Promise};
-use super::protocol::{Current, Protocol};
+use super::protocol::Protocol;
 use super::{wire, StateMachine, Status, Wait};
 use crate::{Error, Result, MAX_MESSAGE_SIZE};
 
@@ -136,6 +137,7 @@ impl<S: StateMachine> Shared<S> {
             version: protocol.version().clone(),
             waiting: Some(protocol.obstacle()),
             loss: None,
+            failure: None,
             changes: 0,
         };
         let inbox = Inbox {
@@ -230,7 +232,9 @@ impl<S: StateMachine> Shared<S> {
     pub fn close(&self, error: Error) {
         let mut inbox = self.inbox.lock();
         if !std::mem::replace(&mut inbox.is_closed, true) {
-            inbox.readiness = Err(self.public(error));
+            let error = self.public(error);
+            inbox.status.failure = Some(error.clone());
+            inbox.readiness = Err(error);
             inbox.status.members.clear();
             inbox.status.waiting = None;
         }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Loss, ReplicaId, Version};
-use crate::Member;
+use crate::{Error, Member};
 
 /// The condition of a replica at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,13 +13,17 @@ pub struct Status {
     pub id: ReplicaId,
     /// The replicas with which it works, itself included, sorted. Empty while they have not agreed on a state.
     pub members: Vec<ReplicaId>,
-    /// The version of its state. [`Version::stamp`] has the position.
+    /// The version of its state. [`Version::stamp`] has the position. To save the state, use
+    /// [`Replica::read_with_version`](crate::Replica::read_with_version), because the state may have changed since.
     pub version: Version,
-    /// Why it is not ready, or why its calls have had no result for a second.
+    /// Why it is not ready, or why its calls have had no result for a second. A replica that has stopped waits for
+    /// nothing: check `failure` too.
     pub waiting: Option<Wait>,
     /// The last loss in which it has taken part.
     pub loss: Option<Loss>,
-    /// Counts the changes of the state and of the fields above. A read advances the position in `version`, but does not
+    /// Why it has stopped. It has then left the group for good, and its updates fail with this error.
+    pub failure: Option<Error>,
+    /// Counts the changes of the state and of the fields above, except `failure`. A read advances the position in `version`, but does not
     /// count.
     pub(super) changes: u64,
 }

@@ -67,7 +67,9 @@ impl<S: StateMachine> Worker<S> {
     }
 
     fn run(mut self) {
-        let error = catch_unwind(AssertUnwindSafe(|| self.serve())).unwrap_or(Error::Stopped("its state has panicked"));
+        // The protocol reports a panic of the state or the loss handler. Any other comes from a waker or from this crate.
+        let served = catch_unwind(AssertUnwindSafe(|| self.serve()));
+        let error = served.unwrap_or(Error::Stopped("its thread has panicked"));
         // Leave the group before reporting the error, because a caller that sees it may join again at once.
         self.group.sender.shut_down();
         self.shared.close(error.clone());
@@ -105,7 +107,7 @@ impl<S: StateMachine> Worker<S> {
         // Acknowledge before applying, so that the other replicas need not wait for this one's state machine.
         self.protocol.flush(now, |frame| self.group.sender.offer(frame))?;
         let mut current = self.shared.current.lock();
-        self.protocol.advance(&mut current, now, |call, outcome| finish(call, outcome, &mut self.finished));
+        self.protocol.advance(&mut current, now, |call, outcome| finish(call, outcome, &mut self.finished))?;
         self.state_changes = current.changes;
         drop(current);
         self.exchange()?;

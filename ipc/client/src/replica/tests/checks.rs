@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use super::world::{Call, History, World};
-use crate::replica::protocol::{Current, Outcome};
+use super::world::{Call, World};
+use crate::replica::current::Current;
+use crate::replica::protocol::Outcome;
 use crate::{Error, Loss, Member, Stamp};
 
 /// An update that has succeeded.
@@ -31,11 +32,17 @@ impl World {
         }
     }
 
+    /// Checks that equal versions mean equal states.
+    pub fn check_version(&mut self, member: Member) {
+        let Current { state, version, .. } = &self.processes[&member].current;
+        let known = self.digests.entry(version.stamp()).or_insert(state.digest);
+        assert_eq!(*known, state.digest, "two state machines differ at the same stamp");
+    }
+
     pub fn check_state(&mut self, member: Member) {
+        self.check_version(member);
         let process = self.processes.get_mut(&member).expect("a process");
-        let Current { state: History { bytes, digest }, version, .. } = &process.current;
-        let known = self.digests.entry(version.stamp()).or_insert(*digest);
-        assert_eq!(known, digest, "two state machines differ at the same stamp");
+        let bytes = &process.current.state.bytes;
         if process.protocol.readiness().is_ok() {
             assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
             (process.held, process.is_warned, process.has_recovered) = (bytes.clone(), false, true);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::history::Callback;
 use super::world::{Delivery, World};
 use crate::{Error, Loss, Wait};
 
@@ -138,6 +139,22 @@ fn stamps_grow_when_a_stale_copy_from_a_node_with_a_fast_clock_is_adopted() {
     world.settle();
     world.split(&[1; 3]);
     assert!(world.update(2) && stamp(&world, 2) > before);
+}
+
+#[test]
+fn a_state_that_has_panicked_halfway_is_not_saved_with_the_previous_version() {
+    let (mut world, written) = written();
+    (0..3).for_each(|node| world.save(world.on(node)));
+    let victim = world.on(0);
+    world.process(victim).panics_in = Some(Callback::Execute);
+    world.submit(world.on(1), vec![9, 0, 0, 0], 9, None);
+    world.pump();
+    assert_eq!(world.panics, [Callback::Execute].into());
+    (0..3).for_each(|node| world.end(node));
+    (0..3).for_each(|node| world.start(node));
+    world.settle();
+    let digests = BTreeSet::from_iter(world.processes.values().map(|process| process.current.state.digest));
+    assert_eq!((world.histories(), digests.len()), ([&written[..]].into(), 1));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod changes;
 mod checks;
+mod history;
 mod losses;
 mod operator;
 mod world;
@@ -9,7 +10,8 @@ mod world;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use self::world::{Delivery, World, SNAPSHOTS};
+use self::history::{Callback, SNAPSHOTS};
+use self::world::{Delivery, World};
 use super::image::Format;
 use super::report::{Extension, Rank, Report, Reports};
 use super::transfer::Reception;
@@ -73,13 +75,14 @@ fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest(
 }
 
 #[test]
-fn after_any_restart_an_update_survives_or_the_application_is_told() {
-    let mut counts = [0; 3];
+fn after_any_restart_or_panic_an_update_survives_or_the_application_is_told() {
+    let (mut counts, mut panics) = ([0; 3], BTreeSet::new());
     for seed in 1..=seeds() {
         let mut world = play(seed, true);
         let vacant = (0..world.nodes() as u32).filter(|node| world.processes.keys().all(|it| it.node != *node));
         Vec::from_iter(vacant).into_iter().for_each(|node| world.start(node));
         finish(&mut world);
+        panics.append(&mut world.panics);
         for (_, loss) in &world.losses {
             counts[match loss {
                 Loss::StartsEmpty { .. } => 0,
@@ -90,6 +93,7 @@ fn after_any_restart_an_update_survives_or_the_application_is_told() {
     }
     // Each kind of loss must have occurred more than once per 30 seeds.
     assert!(counts.iter().all(|count| 30 * count > seeds()), "{counts:?}");
+    assert_eq!(panics, Callback::ALL.into());
 }
 
 #[test]

@@ -1,65 +1,20 @@
-//! A simulated group with partitions, gaps, crashes, stopped processes, backpressure and failing snapshots.
+//! A simulated group with partitions, gaps, crashes, stopped processes, backpressure, failing snapshots and panics.
 //!
 //! The simulation runs the real `Protocol` for each process. `checks` has what must hold after every step, and
 //! `operator` changes the cluster's nodes.
 
-use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
-use std::io;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use evensong_lab::dice::Dice;
 
 use super::checks::Success;
+use super::history::{Callback, History, PANICS_IN, TRANSFERS_FAIL};
 use super::operator::{Nodelist, Nodelists};
-use crate::replica::protocol::{Current, Outcome, Protocol};
-use crate::{Loss, Member, OnLoss, ReplicaId, ReplicaOptions, Result, Stamp, StateMachine, Update, Version};
-
-thread_local!(static TRANSFERS_FAIL: Cell<bool> = const { Cell::new(false) });
-thread_local!(pub static SNAPSHOTS: Cell<usize> = const { Cell::new(0) });
-
-/// The replicated state of the tests: the concatenated updates, and a hash of all senders, stamps and member lists that
-/// the state machine received. In these tests, "history" usually means these bytes, and not a history of `version.rs`.
-#[derive(Clone, Default)]
-pub struct History {
-    pub bytes: Vec<u8>,
-    pub digest: u64,
-}
-
-impl History {
-    fn mix(&mut self, value: impl Hash) {
-        self.digest = BuildHasherDefault::<DefaultHasher>::default().hash_one((self.digest, value));
-    }
-}
-
-impl StateMachine for History {
-    type Output = (usize, Stamp);
-
-    fn execute(&mut self, update: Update<'_>) -> (usize, Stamp) {
-        self.mix((update.sender, update.stamp));
-        self.bytes.extend_from_slice(update.data);
-        (self.bytes.len(), update.stamp)
-    }
-
-    fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
-        self.mix((members, stamp));
-    }
-
-    fn save(&self) -> io::Result<Vec<u8>> {
-        SNAPSHOTS.set(SNAPSHOTS.get() + 1);
-        let snapshot = [&self.bytes[..], &self.digest.to_le_bytes()].concat();
-        (!TRANSFERS_FAIL.get()).then_some(snapshot).ok_or(io::ErrorKind::Other.into())
-    }
-
-    fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()> {
-        let (bytes, digest) =
-            snapshot.split_last_chunk().filter(|_| !TRANSFERS_FAIL.get()).ok_or(io::ErrorKind::Other)?;
-        *self = History { bytes: bytes.to_vec(), digest: u64::from_le_bytes(*digest) };
-        Ok(())
-    }
-}
+use crate::replica::current::Current;
+use crate::replica::protocol::{Outcome, Protocol};
+use crate::{Error, Loss, Member, OnLoss, ReplicaOptions, Result, Stamp, Version};
 
 #[derive(Clone)]
 pub enum Delivery {
@@ -95,6 +50,8 @@ pub struct Process {
     /// Whether the replica has been ready at least once.
     pub has_recovered: bool,
     pub is_stopped: bool,
+    /// The callback that panics at its next call, provided that the process may crash then.
+    pub panics_in: Option<Callback>,
 }
 
 impl Process {
@@ -155,6 +112,8 @@ pub struct World {
     pub refused: BTreeSet<u32>,
     /// The number of updates with an unknown outcome.
     pub unknown: usize,
+    /// The callbacks that have panicked.
+    pub panics: BTreeSet<Callback>,
     pub open_calls: BTreeMap<Member, usize>,
 }
 
@@ -178,6 +137,7 @@ impl World {
             losses: Vec::new(),
             refused: BTreeSet::new(),
             unknown: 0,
+            panics: BTreeSet::new(),
             open_calls: BTreeMap::new(),
         };
         (0..nodes).for_each(|node| world.start(node as u32));
@@ -239,8 +199,11 @@ impl World {
         let Some(listed) = self.nodelists.active(node).cloned() else { return };
         self.counter += 1;
         let (member, (loss_sender, losses)) = (Member { node, pid: self.counter }, mpsc::channel());
-        let options =
-            ReplicaOptions::new(move |loss| loss_sender.send(loss.clone()).map_or(OnLoss::Stop, |()| OnLoss::Continue));
+        let options = ReplicaOptions::new(move |loss| {
+            loss_sender.send(loss.clone()).expect("the process has the receiver");
+            Callback::OnLoss.may_panic();
+            OnLoss::Continue
+        });
         let (state, options) = match self.saved.get(&node).cloned() {
             Some((state, version)) => (state, options.resume(version).wait_for_all(self.waits_for_all)),
             None => (History::default(), options),
@@ -261,6 +224,7 @@ impl World {
             is_warned: false,
             has_recovered: false,
             is_stopped: false,
+            panics_in: None,
         };
         self.processes.insert(member, process);
         self.open_calls.insert(member, 0);
@@ -268,17 +232,25 @@ impl World {
         self.deliver(&[member], &self.ring(node));
     }
 
+    /// Lets an application save its state, if the replica hands it out.
     pub fn save(&mut self, member: Member) {
-        let Current { state, version, .. } = &self.processes[&member].current;
-        self.saved.insert(member.node, (state.clone(), version.to_string().parse().expect("a version")));
+        let Ok((state, version)) = self.processes[&member].current.intact() else { return };
+        let saved = (state.clone(), version.to_string().parse().expect("a version"));
+        self.check_version(member);
+        self.saved.insert(member.node, saved);
     }
 
-    /// Ends a process, provided that a majority of the nodes still has a process that has been ready at least once.
-    /// With `allows_loss`, it is enough that any other process remains. Returns whether the process has ended.
-    fn crash(&mut self, member: Member) -> bool {
+    /// Whether a majority of the nodes has another process that has been ready at least once. With `allows_loss`, it is
+    /// enough that any other process remains.
+    fn may_crash(&self, member: Member) -> bool {
         let others = self.processes.iter().filter(|(other, process)| **other != member && process.has_recovered);
         let keeps_guarantee = self.nodelists.is_majority(&others.map(|(other, _)| other.node).collect());
-        (keeps_guarantee || self.allows_loss && self.processes.len() > 1) && self.processes.remove(&member).is_some()
+        keeps_guarantee || self.allows_loss && self.processes.len() > 1
+    }
+
+    /// Ends a process if it may crash, and returns whether it has ended.
+    fn crash(&mut self, member: Member) -> bool {
+        self.may_crash(member) && self.processes.remove(&member).is_some()
     }
 
     pub fn end(&mut self, node: u32) {
@@ -394,20 +366,46 @@ impl World {
     }
 
     /// Lets a process take at most `events` events, and send at most `space` messages. A stopped process does nothing.
-    pub fn run(&mut self, member: Member, events: usize, mut space: usize) {
-        let (now, hides_ids) = (self.now, self.nodelists.hides_ids);
+    /// After a panic, the application tries to save its state, and is restarted.
+    pub fn run(&mut self, member: Member, events: usize, space: usize) {
         if self.process(member).is_stopped {
             return;
         }
+        let planned = self.processes[&member].panics_in.filter(|_| self.may_crash(member));
+        PANICS_IN.set(planned);
+        let result = self.serve(member, events, space);
+        let panicked = planned.filter(|_| PANICS_IN.take().is_none());
+        let reason = |callback| match callback {
+            Callback::OnLoss => Error::Stopped("its loss handler has panicked"),
+            _ => Error::Stopped("its state has panicked"),
+        };
+        assert_eq!(result.err(), panicked.map(reason));
+        if let Some(callback) = panicked {
+            self.panics.insert(callback);
+            self.save(member);
+            self.processes.remove(&member);
+            self.announce(self.part(member));
+            self.start(member.node);
+        }
+    }
+
+    fn serve(&mut self, member: Member, events: usize, mut space: usize) -> Result<()> {
+        let (now, hides_ids) = (self.now, self.nodelists.hides_ids);
         for _ in 0..events {
             let process = self.process(member);
             let Some(delivery) = process.events.pop_front() else { break };
-            assert_eq!(process.receive(delivery, hides_ids, now), Ok(()));
+            let received = process.receive(delivery, hides_ids, now);
             self.collect_losses(member);
+            received?;
         }
         let Process { protocol, current, sent, .. } = self.process(member);
         let mut ended = Vec::new();
-        protocol.advance(current, now, |call, outcome| ended.push((call.caller, outcome)));
+        if let Err(error) = protocol.advance(current, now, |call, outcome| ended.push((call.caller, outcome))) {
+            // The updates before the panic have succeeded. A read finds no state to return.
+            ended.retain(|(call, _)| matches!(call, Call::Update { .. }));
+            ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
+            return Err(error);
+        }
         let send = |frame: &[u8]| {
             Ok(space.checked_sub(1).map(|left| (space = left, sent.push_back(frame.to_vec()))).is_some())
         };
@@ -416,6 +414,7 @@ impl World {
         ended.extend(protocol.take_failed().into_iter().map(|(call, error)| (call.caller, Outcome::Failed(error))));
         self.check_state(member);
         ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
+        Ok(())
     }
 
     /// Runs all processes until nothing is in flight, without letting time pass.
@@ -424,15 +423,18 @@ impl World {
         while std::mem::take(&mut is_busy) {
             for member in Vec::from_iter(self.processes.keys().copied()) {
                 self.run(member, usize::MAX, usize::MAX);
-                is_busy |= !self.process(member).sent.is_empty();
-                (0..self.process(member).sent.len()).for_each(|_| self.order(member));
+                // If the process has ended, the others have an event to receive.
+                let sent = self.processes.get(&member).map(|process| process.sent.len());
+                is_busy |= sent != Some(0);
+                (0..sent.unwrap_or(0)).for_each(|_| self.order(member));
             }
         }
     }
 
-    /// Repeats `pump` and advances the time, until the timeouts for a failed transfer, a silent donor and a silent
-    /// member have all passed.
+    /// Ends the faults of the applications. Then repeats `pump` and advances the time, until the timeouts for a failed
+    /// transfer, a silent donor and a silent member have all passed.
     pub fn settle(&mut self) {
+        self.processes.values_mut().for_each(|process| process.panics_in = None);
         TRANSFERS_FAIL.set(false);
         for _ in 0..5 {
             self.pump();
@@ -469,7 +471,9 @@ impl World {
             }
             51 | 52 if self.allows_loss => self.restart_most_nodes(),
             53..=55 => self.pump(),
-            56..=160 => self.call(member),
+            56..=58 => self.process(member).panics_in = Some(*self.dice.of(&Callback::ALL)),
+            59..=61 if self.processes.keys().all(|member| member.node != node) => self.start(node),
+            62..=160 => self.call(member),
             161..=500 => self.order(member),
             _ => {
                 let (events, space) = (self.dice.below(12), self.dice.below(5));
