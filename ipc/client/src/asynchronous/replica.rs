@@ -1,16 +1,13 @@
 //! Replicated state for tokio.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use evensong_proto::request::JOIN_EXPENDABLE;
 
 use super::{enter, unblock};
 use crate::replica::{Current, Inbox, Request, Shared, Surroundings, Worker};
 use crate::{Daemon, Error, Pending, ReplicaOptions, Result, Sender, StateMachine, Status, Version, Wait};
-
-/// The pause before a read tries again to lock a state that is being changed.
-const LOCK_PAUSE: Duration = Duration::from_millis(1);
 
 /// A [`Replica`](crate::Replica) for a tokio runtime with time enabled. Share it between tasks with an `Arc`.
 ///
@@ -121,16 +118,8 @@ impl<S: StateMachine> AsyncReplica<S> {
     }
 
     async fn inspect<R>(&self, read: impl FnOnce(&Current<S>) -> Result<R>) -> Result<R> {
-        let start = Instant::now();
-        loop {
-            if let Some(current) = self.shared.current.try_lock() {
-                return read(&current);
-            }
-            if start.elapsed() >= self.timeout {
-                return Err(Error::Unavailable(Wait::State));
-            }
-            tokio::time::sleep(LOCK_PAUSE).await;
-        }
+        let inspected = tokio::time::timeout(self.timeout, self.shared.current.inspect(read)).await;
+        inspected.unwrap_or(Err(Error::Unavailable(Wait::State)))
     }
 
     async fn wait_for<T>(

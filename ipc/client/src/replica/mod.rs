@@ -8,6 +8,7 @@ mod current;
 mod forming;
 mod guarantee;
 mod image;
+mod lock;
 mod log;
 mod machine;
 mod nodes;
@@ -19,6 +20,8 @@ mod report;
 mod shared;
 mod status;
 mod surroundings;
+#[cfg(feature = "tokio")]
+mod tasks;
 #[cfg(test)]
 mod tests;
 mod transfer;
@@ -32,9 +35,9 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use evensong_proto::request::JOIN_EXPENDABLE;
-use parking_lot::MutexGuard;
 
 pub(crate) use self::current::Current;
+use self::lock::Guard;
 pub use self::machine::{ReplicaId, Stamp, State, StateMachine, Update};
 pub use self::options::{Loss, OnLoss, ReplicaOptions};
 pub use self::pending::Pending;
@@ -242,8 +245,8 @@ impl<S: StateMachine> Replica<S> {
         self.lock()?.intact().map(|(state, version)| read(state, version))
     }
 
-    fn lock(&self) -> Result<MutexGuard<'_, Current<S>>> {
-        let current = self.shared.current.try_lock_for(self.timeout);
+    fn lock(&self) -> Result<Guard<'_, Current<S>>> {
+        let current = self.shared.current.lock_within(self.timeout);
         current.ok_or_else(|| self.shared.public(Error::Unavailable(Wait::State)))
     }
 

@@ -11,6 +11,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Condvar, Mutex};
 
 use super::current::Current;
+use super::lock::Lock;
 use super::pending::{self, Pending, Promise};
 use super::protocol::Protocol;
 use super::{wire, StateMachine, Status, Wait};
@@ -117,7 +118,7 @@ impl<O> Inbox<O> {
 }
 
 pub struct Shared<S: StateMachine> {
-    pub current: Mutex<Current<S>>,
+    pub current: Lock<Current<S>>,
     inbox: Mutex<Inbox<S::Output>>,
     /// `threads` and `tasks` wake the blocking and the async callers when the inbox changes.
     threads: Condvar,
@@ -152,7 +153,7 @@ impl<S: StateMachine> Shared<S> {
             is_asleep: false,
         };
         Ok(Shared {
-            current: Mutex::new(protocol.adopt(state)),
+            current: Lock::new(protocol.adopt(state)),
             inbox: Mutex::new(inbox),
             threads: Condvar::new(),
             #[cfg(feature = "tokio")]

@@ -106,7 +106,7 @@ impl<S: StateMachine> Worker<S> {
         }
         // Acknowledge before applying, so that the other replicas need not wait for this one's state machine.
         self.protocol.flush(now, |frame| self.group.sender.offer(frame))?;
-        let mut current = self.shared.current.lock();
+        let mut current = self.shared.current.lock_after_tasks();
         self.protocol.advance(&mut current, now, |call, outcome| finish(call, outcome, &mut self.finished))?;
         self.state_changes = current.changes;
         drop(current);
