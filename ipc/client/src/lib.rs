@@ -5,7 +5,8 @@
 //! |---|---|
 //! | send messages that all members receive in the same order | [`Group`] |
 //! | keep a value identical on several nodes, through joins, partitions and merges | [`Replica`] |
-//! | build locks, sessions or an election, as `examples/election.rs` does | [`StateMachine`] |
+//! | elect a leader, and replace it if it crashes or hangs | [`Election`] |
+//! | build locks or sessions | [`StateMachine`] |
 //! | list or follow the nodes and the quorum | [`Daemon`] |
 //! | read, set or follow configuration keys and statistics | [`Map`] |
 //!
@@ -31,9 +32,9 @@
 //! # Blocking, polling and async
 //!
 //! Calls block by default, and a send waits during backpressure. For an event loop, [`Group`] and [`Watch`] have a
-//! descriptor to poll, with `try_recv` and `send_now`. The feature `tokio` adds `AsyncDaemon`, `AsyncGroup`,
-//! `AsyncMap`, `AsyncReplica` and `AsyncWatch`, whose calls never block the runtime. Each wait for the daemon has a
-//! [timeout](Daemon), except the wait for the next event.
+//! descriptor to poll, with `try_recv` and `send_now`. The feature `tokio` adds `AsyncDaemon`, `AsyncElection`,
+//! `AsyncGroup`, `AsyncMap`, `AsyncReplica` and `AsyncWatch`, whose calls never block the runtime. Each wait for the
+//! daemon has a [timeout](Daemon), except the wait for the next event.
 //!
 //! # When the daemon goes away
 //!
@@ -47,6 +48,7 @@
 #[cfg(feature = "tokio")]
 mod asynchronous;
 mod daemon;
+mod election;
 mod error;
 mod event;
 mod group;
@@ -56,8 +58,9 @@ mod sender;
 mod watch;
 
 #[cfg(feature = "tokio")]
-pub use asynchronous::{AsyncDaemon, AsyncGroup, AsyncMap, AsyncReplica, AsyncWatch};
+pub use asynchronous::{AsyncDaemon, AsyncElection, AsyncGroup, AsyncMap, AsyncReplica, AsyncWatch};
 pub use daemon::Daemon;
+pub use election::{Election, ElectionOptions, Leader};
 pub use error::{Error, Result};
 pub use event::{Event, Member, Membership, Message, Quorum, Ring, RingId};
 pub use group::Group;

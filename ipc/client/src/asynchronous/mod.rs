@@ -3,10 +3,12 @@
 //! Sending, receiving and submitting updates run directly in the calling task. The rare calls that wait for the
 //! daemon's answer run on tokio's blocking thread pool.
 
+mod election;
 mod group;
 mod queries;
 mod replica;
 
+pub use self::election::AsyncElection;
 pub use self::group::{AsyncGroup, AsyncWatch};
 pub use self::queries::{AsyncDaemon, AsyncMap};
 pub use self::replica::AsyncReplica;

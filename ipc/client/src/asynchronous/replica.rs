@@ -6,7 +6,7 @@ use std::time::Duration;
 use evensong_proto::request::JOIN_EXPENDABLE;
 
 use super::{enter, unblock};
-use crate::replica::{Current, Inbox, Request, Shared, Surroundings, Worker};
+use crate::replica::{Current, Inbox, LeaseRequest, Request, Shared, Surroundings, Worker};
 use crate::{Daemon, Error, Pending, ReplicaOptions, Result, Sender, StateMachine, Status, Version, Wait};
 
 /// A [`Replica`](crate::Replica) for a tokio runtime with time enabled. Share it between tasks with an `Arc`.
@@ -110,6 +110,10 @@ impl<S: StateMachine> AsyncReplica<S> {
     /// As [`Replica::read_with_version`](crate::Replica::read_with_version).
     pub async fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
         self.inspect(|current| current.intact().map(|(state, version)| read(state, version))).await
+    }
+
+    pub(crate) fn request_lease(&self, request: LeaseRequest) {
+        self.shared.request_lease(request);
     }
 
     async fn push(&self, request: Request<S::Output>) -> Result<()> {

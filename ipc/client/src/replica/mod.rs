@@ -8,6 +8,7 @@ mod current;
 mod forming;
 mod guarantee;
 mod image;
+mod lease;
 mod lock;
 mod log;
 mod machine;
@@ -37,6 +38,7 @@ use std::time::Duration;
 use evensong_proto::request::JOIN_EXPENDABLE;
 
 pub(crate) use self::current::Current;
+pub(crate) use self::lease::LeaseRequest;
 use self::lock::Guard;
 pub use self::machine::{ReplicaId, Stamp, State, StateMachine, Update};
 pub use self::options::{Loss, OnLoss, ReplicaOptions};
@@ -243,6 +245,10 @@ impl<S: StateMachine> Replica<S> {
     /// [`Wait::State`].
     pub fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
         self.lock()?.intact().map(|(state, version)| read(state, version))
+    }
+
+    pub(crate) fn request_lease(&self, request: LeaseRequest) {
+        self.shared.request_lease(request);
     }
 
     fn lock(&self) -> Result<Guard<'_, Current<S>>> {

@@ -75,6 +75,8 @@ pub struct ReplicaOptions {
     pub(super) saved: Option<Version>,
     pub(super) waits_for_all: Option<bool>,
     pub(crate) timeout: Duration,
+    /// Set only for the replica of an `Election`.
+    pub(super) lease: Option<Duration>,
     /// Whether errors report what the replica waits for. False for the deprecated `Replica::join`.
     pub(super) has_details: bool,
 }
@@ -85,7 +87,14 @@ impl ReplicaOptions {
     /// replica.
     pub fn new(on_loss: impl FnMut(&Loss) -> OnLoss + Send + 'static) -> ReplicaOptions {
         let on_loss = Box::new(on_loss);
-        ReplicaOptions { on_loss, saved: None, waits_for_all: None, timeout: DEFAULT_TIMEOUT, has_details: true }
+        ReplicaOptions {
+            on_loss,
+            saved: None,
+            waits_for_all: None,
+            timeout: DEFAULT_TIMEOUT,
+            lease: None,
+            has_details: true,
+        }
     }
 
     /// Declares that the initial state is a saved copy with this version, as obtained from
@@ -108,6 +117,10 @@ impl ReplicaOptions {
     /// How long an update or read waits for its result. The default is 60 s.
     pub fn timeout(self, timeout: Duration) -> ReplicaOptions {
         ReplicaOptions { timeout, ..self }
+    }
+
+    pub(crate) fn lease(self, lease: Duration) -> ReplicaOptions {
+        ReplicaOptions { lease: Some(lease), ..self }
     }
 }
 

@@ -24,6 +24,7 @@ use std::time::{Duration, Instant};
 
 use super::current::Current;
 use super::forming::{self, Forming};
+use super::lease::{Lease, LeaseRequest};
 use super::log::{Content, Entry, Log};
 use super::nodes::NodeSets;
 use super::options::LossHandler;
@@ -89,7 +90,7 @@ pub struct Protocol<T> {
     /// Whether this replica's report is sent and not delivered yet. A report is valid for whichever view delivers it,
     /// because its sender's rank cannot change while it is in flight.
     report_in_flight: bool,
-    /// Whether this replica has yet to send a `Restart` for a change of the configured nodes.
+    /// Whether this replica has yet to send a `Restart`, for a change of the configured nodes or for a lease.
     restart_is_due: bool,
     /// How long this replica waits for a silent member's report.
     report_timeout: Duration,
@@ -102,6 +103,7 @@ pub struct Protocol<T> {
     queue: Queue<T>,
     on_loss: LossHandler,
     loss: Option<Loss>,
+    lease: Option<Lease>,
     /// The buffer in which outgoing messages are encoded.
     frame: Vec<u8>,
 }
@@ -139,6 +141,7 @@ impl<T> Protocol<T> {
             queue: Queue::new(seed),
             on_loss: options.on_loss,
             loss: None,
+            lease: options.lease.map(Lease::new),
             frame: Vec::new(),
         }
     }
@@ -168,8 +171,11 @@ impl<T> Protocol<T> {
         self.loss.take()
     }
 
-    /// Queues an update or, without one, a barrier.
-    pub fn submit(&mut self, update: Option<Vec<u8>>, deadline: Option<Instant>, caller: T) {
+    /// Queues an update or, without one, a barrier. An update renews the lease, because it may elect this replica.
+    pub fn submit(&mut self, update: Option<Vec<u8>>, deadline: Option<Instant>, caller: T, now: Instant) {
+        if let (Some(lease), Some(_)) = (&mut self.lease, &update) {
+            lease.on_request(LeaseRequest::Renew, now);
+        }
         self.queue.push(update, deadline, caller);
     }
 
@@ -220,7 +226,7 @@ impl<T> Protocol<T> {
             Frame::Ack(index) if index > log.end().index => return Err(Error::Stopped("it has missed an update")),
             Frame::Ack(index) => {
                 view.on_ack(sender, index);
-                if view.is_held_by_all() {
+                if view.held_by_all().is_some() {
                     self.report_timeout = forming::REPORT_TIMEOUT;
                 }
                 self.raise_rank();
@@ -288,6 +294,7 @@ impl<T> Protocol<T> {
             }
             self.loss = Some(loss);
         }
+        self.lease.iter_mut().for_each(Lease::on_view);
         self.witnessed = Some(view.base);
         self.extension.last_epoch = self.extension.last_epoch.max(view.epoch);
         self.extension.last_history = view.roster.as_ref().map_or(self.extension.last_history, |it| it.history);
@@ -366,9 +373,30 @@ impl<T> Protocol<T> {
         donation.prepare(&current.state, &self.log, view.base.position.index, view.format());
     }
 
-    /// Fails the calls whose time is up.
+    /// Fails the calls whose time is up, and acts on the leases that have ended.
     pub fn expire(&mut self, now: Instant) {
         self.queue.expire(now, &Error::Unavailable(self.obstacle()));
+        self.check_lease(now);
+    }
+
+    pub fn request_lease(&mut self, request: LeaseRequest, now: Instant) {
+        self.lease.iter_mut().for_each(|lease| lease.on_request(request, now));
+        self.check_lease(now);
+    }
+
+    /// Starts a view if this replica's lease has ended, or if a participant has been silent for as long (see `lease`).
+    fn check_lease(&mut self, now: Instant) {
+        if self.lease.as_mut().is_some_and(|lease| lease.take_end(now)) {
+            // Incarnations are random, so the next number is as unique as the first. Release 0.3.0 has the number 0.
+            self.extension.incarnation = self.extension.incarnation.wrapping_add(1).max(1);
+            self.restart_is_due = true;
+            // The next view would send a pending candidacy again, and so elect an id that has no lease.
+            self.queue.fail_all(&Error::Unavailable(self.obstacle()));
+        }
+        if let (Some(lease), Phase::Active(active)) = (&mut self.lease, &self.phase) {
+            let (held, end) = (active.view.held_by_all(), self.log.end().index);
+            self.restart_is_due |= active.reception.is_none() && lease.finds_silence(held, end, now);
+        }
     }
 
     /// Fails all calls, because the replica stops.

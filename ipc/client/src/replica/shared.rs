@@ -11,6 +11,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Condvar, Mutex};
 
 use super::current::Current;
+use super::lease::LeaseRequest;
 use super::lock::Lock;
 use super::pending::{self, Pending, Promise};
 use super::protocol::Protocol;
@@ -47,6 +48,8 @@ pub struct Load {
 
 pub struct Inbox<O> {
     requests: Vec<Request<O>>,
+    /// The latest request for the lease. It takes effect before `requests`.
+    lease: Option<LeaseRequest>,
     /// The calls without a result.
     pending: Load,
     /// The last time that a call ended, or that the replica's thread had no call in progress.
@@ -108,6 +111,7 @@ impl<O> Inbox<O> {
         if has_other_members {
             status.members = protocol.members().collect();
         }
+        status.id = protocol.id();
         status.version.clone_from(protocol.version());
         status.waiting = waiting;
         status.loss = loss.or(status.loss.take());
@@ -143,6 +147,7 @@ impl<S: StateMachine> Shared<S> {
         };
         let inbox = Inbox {
             requests: Vec::new(),
+            lease: None,
             pending: Load::default(),
             progressed: Instant::now(),
             readiness: protocol.readiness(),
@@ -185,6 +190,11 @@ impl<S: StateMachine> Shared<S> {
         let deadline = Instant::now().checked_add(timeout);
         let (promise, pending) = pending::pair(deadline, self.public(Error::Unavailable(Wait::State)));
         (Request { update: None, deadline, caller: Caller::Barrier(promise) }, pending)
+    }
+
+    /// Leaves a request for the next `exchange`. It does not wake the replica's thread, because a read always follows.
+    pub fn request_lease(&self, request: LeaseRequest) {
+        self.inbox.lock().lease = Some(request);
     }
 
     /// Runs one attempt, and wakes the replica's thread if a request is queued for it.
@@ -259,8 +269,11 @@ impl<S: StateMachine> Shared<S> {
             inbox.progressed = now;
         }
         inbox.exchanged_at = now;
+        if let Some(request) = inbox.lease.take() {
+            protocol.request_lease(request, now);
+        }
         for Request { update, deadline, caller } in inbox.requests.drain(..) {
-            protocol.submit(update, deadline, caller);
+            protocol.submit(update, deadline, caller, now);
         }
         if inbox.is_closed {
             return inbox.readiness.clone();

@@ -106,9 +106,9 @@ impl View {
         self.participants.len() < self.acks.len()
     }
 
-    /// Whether all participants hold its log.
-    pub fn is_held_by_all(&self) -> bool {
-        self.participants.keys().all(|member| self.ack_of(*member).is_some())
+    /// The highest index that all participants have acknowledged.
+    pub fn held_by_all(&self) -> Option<u64> {
+        self.participants.keys().map(|member| self.ack_of(*member)).min()?
     }
 
     /// The format of its snapshots.

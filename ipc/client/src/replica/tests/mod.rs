@@ -3,6 +3,7 @@
 mod changes;
 mod checks;
 mod history;
+mod leases;
 mod losses;
 mod operator;
 mod world;

@@ -90,6 +90,8 @@ pub struct World {
     /// can then go on side by side, and neither has the other's updates.
     pub has_rivals: bool,
     pub nodelists: Nodelists,
+    /// The lease of the processes that start from now on.
+    pub lease: Option<Duration>,
     /// The `wait_for_all` option of the next process that resumes a saved state.
     waits_for_all: bool,
     /// The partition of each node.
@@ -125,6 +127,7 @@ impl World {
             allows_loss: false,
             has_rivals: false,
             nodelists: Nodelists::new(nodes),
+            lease: None,
             waits_for_all: false,
             parts: vec![4; nodes],
             numbers: vec![4; nodes],
@@ -208,6 +211,7 @@ impl World {
             Some((state, version)) => (state, options.resume(version).wait_for_all(self.waits_for_all)),
             None => (History::default(), options),
         };
+        let options = ReplicaOptions { lease: self.lease, ..options };
         // The clocks of the nodes are far apart.
         let clock = (u64::from(self.counter) + 100 * u64::from(node)) << 32;
         let protocol = Protocol::new(member, u64::from(self.counter) << 32, clock, options);
@@ -340,7 +344,8 @@ impl World {
     pub fn submit(&mut self, member: Member, update: Vec<u8>, value: u32, deadline: Option<Instant>) {
         *self.open_calls.entry(member).or_default() += 1;
         let call = Call::Update { value, losses: self.losses.len(), successes: self.succeeded.len() };
-        self.process(member).protocol.submit(Some(update), deadline, call);
+        let now = self.now;
+        self.process(member).protocol.submit(Some(update), deadline, call, now);
     }
 
     fn call(&mut self, member: Member) {
@@ -350,8 +355,8 @@ impl World {
             return self.submit(member, self.counter.to_le_bytes().to_vec(), self.counter, deadline);
         }
         *self.open_calls.entry(member).or_default() += 1;
-        let call = Call::Read(self.succeeded.len());
-        self.process(member).protocol.submit(None, deadline, call);
+        let (call, now) = (Call::Read(self.succeeded.len()), self.now);
+        self.process(member).protocol.submit(None, deadline, call, now);
     }
 
     /// Makes four updates on the first process of a node, and returns whether all have succeeded.

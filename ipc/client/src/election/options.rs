@@ -1,0 +1,50 @@
+//! How a candidate joins an election.
+
+use std::time::Duration;
+
+use crate::{Error, Loss, OnLoss, ReplicaOptions, Result};
+
+const DEFAULT_LEASE: Duration = Duration::from_secs(10);
+/// A shorter lease would end during ordinary changes of the group, which can take a second.
+const SHORTEST_LEASE: Duration = Duration::from_secs(2);
+/// Longer than the pause in which the replicas leave out a stopped member.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest wait between two campaigns. Each campaign adds a log entry, by which the others notice a stopped leader,
+/// and lets a leader notice that its daemon is frozen.
+pub const CAMPAIGN_PERIOD: Duration = Duration::from_millis(500);
+
+/// The options of [`Election::join`](crate::Election::join).
+#[derive(Debug)]
+#[must_use]
+pub struct ElectionOptions {
+    replica: ReplicaOptions,
+    lease: Duration,
+}
+
+impl ElectionOptions {
+    /// `on_loss` is called as for [`ReplicaOptions::new`]: at the first start, and whenever the candidates may have
+    /// forgotten the last token. If it continues, they elect again. The next token is then greater under the conditions
+    /// of [`Stamp::history`](crate::Stamp::history).
+    pub fn new(on_loss: impl FnMut(&Loss) -> OnLoss + Send + 'static) -> ElectionOptions {
+        ElectionOptions { replica: ReplicaOptions::new(on_loss).timeout(DEFAULT_TIMEOUT), lease: DEFAULT_LEASE }
+    }
+
+    /// How long a leader may go without a campaign. The default is 10 s, and the minimum 2 s. Use the same lease for
+    /// every candidate, because each also applies its own to a candidate whose process is stopped.
+    pub fn lease(self, lease: Duration) -> ElectionOptions {
+        ElectionOptions { lease, ..self }
+    }
+
+    /// How long a call waits for each answer of a majority. The default is 2 s. A call also fails when the
+    /// lease ends.
+    pub fn timeout(self, timeout: Duration) -> ElectionOptions {
+        ElectionOptions { replica: self.replica.timeout(timeout), ..self }
+    }
+
+    pub(crate) fn into_replica_options(self) -> Result<ReplicaOptions> {
+        if self.lease < SHORTEST_LEASE {
+            return Err(Error::Invalid("a lease lasts at least 2 s"));
+        }
+        Ok(self.replica.lease(self.lease))
+    }
+}
