@@ -92,26 +92,31 @@ impl Map {
 
     fn open(daemon: &Daemon, number: u32) -> Result<Map> {
         let map = Map { connection: daemon.connect(Service::Cmap)?, daemon: daemon.clone(), number };
-        map.ask(Request::UseMap { map: number })?;
+        map.command(Request::UseMap { map: number })?;
         Ok(map)
     }
 
     /// The value of a key, if it exists.
     pub fn get(&self, key: &str) -> Result<Option<Value>> {
-        Ok(match self.ask(Request::Get { key: checked(key)? })? {
-            Reply::Answer(Answer::Value { value }) => Some(Value::from_raw(value)),
-            _ => None,
-        })
+        match self.ask(Request::Get { key: checked(key)? })? {
+            Reply::Answer(Answer::Value { value }) => Ok(Some(Value::from_raw(value))),
+            Reply::Absent => Ok(None),
+            Reply::Done | Reply::Answer(_) => Err(Error::Incompatible),
+        }
     }
 
     /// Sets a key to a value of up to 16 KiB.
     pub fn set(&self, key: &str, value: Value) -> Result<()> {
-        self.ask(Request::Set { key: checked(key)?, value: value.into_raw()? }).map(drop)
+        self.command(Request::Set { key: checked(key)?, value: value.into_raw()? })
     }
 
     /// Removes a key, and returns whether it existed.
     pub fn remove(&self, key: &str) -> Result<bool> {
-        Ok(matches!(self.ask(Request::Delete { key: checked(key)? })?, Reply::Done))
+        match self.ask(Request::Delete { key: checked(key)? })? {
+            Reply::Done => Ok(true),
+            Reply::Absent => Ok(false),
+            Reply::Answer(_) => Err(Error::Incompatible),
+        }
     }
 
     /// The keys that start with `prefix`. Keys that change during the call may be missing.
@@ -119,13 +124,17 @@ impl Map {
         let Reply::Answer(Answer::Iteration { iteration }) =
             self.ask(Request::IterationStart { prefix: checked(prefix)? })?
         else {
-            return Ok(BTreeMap::new());
+            return Err(Error::Incompatible);
         };
         let mut entries = BTreeMap::new();
-        while let Reply::Answer(Answer::Item { key, value }) = self.ask(Request::IterationNext { iteration })? {
-            entries.insert(key, Value::from_raw(value));
+        loop {
+            match self.ask(Request::IterationNext { iteration })? {
+                Reply::Answer(Answer::Item { key, value }) => entries.insert(key, Value::from_raw(value)),
+                Reply::Absent => break,
+                Reply::Done | Reply::Answer(_) => return Err(Error::Incompatible),
+            };
         }
-        self.ask(Request::IterationEnd { iteration })?;
+        self.command(Request::IterationEnd { iteration })?;
         Ok(entries)
     }
 
@@ -133,18 +142,28 @@ impl Map {
     /// removed keys.
     pub fn watch(&self, prefix: &str) -> Result<Watch<Change>> {
         let map = Map::open(&self.daemon, self.number)?;
-        map.ask(Request::TrackAdd { key: checked(prefix)?, events: TRACK_ALL_BY_PREFIX, mark: 0 })?;
+        map.command(Request::TrackAdd { key: checked(prefix)?, events: TRACK_ALL_BY_PREFIX, mark: 0 })?;
         Ok(Watch::new(map.connection, |event| {
             let ControlEvent::Cmap(cmap::Event::Changed { key, old, new, .. }) = event else { return None };
             Some(Change { key, old: old.map(Value::from_raw), new: new.map(Value::from_raw) })
         }))
     }
 
+    /// Sends a request that returns no value, and whose object must exist.
+    fn command(&self, request: Request) -> Result<()> {
+        match self.ask(request)? {
+            Reply::Done => Ok(()),
+            Reply::Absent => Err(from_status(Status::NotExist)),
+            Reply::Answer(_) => Err(Error::Incompatible),
+        }
+    }
+
     fn ask(&self, request: Request) -> Result<Reply> {
         let request = request.into();
         match retry(self.daemon.retry_timeout, || self.connection.ask(Service::Cmap, &request)) {
             Ok(Some(ControlAnswer::Cmap(answer))) => Ok(Reply::Answer(answer)),
-            Ok(_) => Ok(Reply::Done),
+            Ok(None) => Ok(Reply::Done),
+            Ok(Some(_)) => Err(Error::Incompatible),
             Err(Status::NotExist | Status::NoSections) => Ok(Reply::Absent),
             Err(Status::Access | Status::NotSupported) => Err(Error::ReadOnly),
             Err(Status::NameTooLong) => Err(BAD_KEY),
@@ -173,6 +192,7 @@ impl std::fmt::Debug for Map {
 impl Value {
     /// The value, if it is a non-negative integer of any width.
     pub fn as_u64(&self) -> Option<u64> {
+        // The conversion fails only for a text or bytes, which are no integer.
         self.clone().into_raw().ok()?.as_u64()
     }
 

@@ -51,6 +51,7 @@ impl<S: StateMachine> AsyncReplica<S> {
         let (surroundings, group) = unblock(move || Surroundings::connect(&daemon, &name)).await?;
         let group = enter(group, JOIN_EXPENDABLE).await?;
         let connection = group.sender();
+        // The thread is detached. It reports its end through `shared`.
         let (shared, _thread) = Worker::spawn(surroundings, group, initial, options)?;
         Ok(AsyncReplica { shared, connection, timeout })
     }

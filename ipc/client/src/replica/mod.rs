@@ -265,8 +265,8 @@ impl<S: StateMachine> Replica<S> {
 impl<S: StateMachine> Drop for Replica<S> {
     fn drop(&mut self) {
         self.shared.close(Error::Stopped("it was dropped"));
-        // Wait for the replica's thread, unless this is that thread. Its result is ignored, because a panic has already
-        // been reported to the callers.
+        // Wait for the replica's thread, unless this is that thread. The join fails only after a panic. The panic hook
+        // has printed that, and every pending call has got an error when its promise was dropped.
         let other = self.thread.take().filter(|thread| thread.thread().id() != std::thread::current().id());
         let _ = other.map(JoinHandle::join);
     }

@@ -65,6 +65,7 @@ impl<T> Pending<T> {
         let mut content = self.slot.content.lock();
         let is_open = |content: &mut (Option<Result<T>>, _)| content.0.is_none();
         match self.limit {
+            // A timeout leaves the slot empty.
             Some(limit) => _ = self.slot.filled.wait_while_until(&mut content, is_open, limit),
             None => self.slot.filled.wait_while(&mut content, is_open),
         }

@@ -205,6 +205,8 @@ impl<T> Protocol<T> {
 
     pub fn on_message(&mut self, sender: Member, bytes: &[u8], now: Instant) -> Result<()> {
         let is_member = self.cluster.members.binary_search(&sender).is_ok();
+        // All members ignore the same messages: those of a later release or of a program that is no replica, and those
+        // of a sender beyond the 128 listed members.
         let Some(frame) = Frame::decode(bytes).filter(|_| is_member) else { return Ok(()) };
         if let (Frame::Entry { update: Some(update), .. }, true) = (&frame, sender == self.me) {
             self.in_flight = self.in_flight.saturating_sub(update.len());
@@ -270,6 +272,7 @@ impl<T> Protocol<T> {
     /// replica of that release.
     fn on_close(&mut self, now: Instant) -> Result<()> {
         let view = match &self.phase {
+            // If the reports do not suffice, the view starts again, and `on_report` finds what it waits for.
             Phase::Forming(forming) => View::form(forming.reports(), &self.cluster).ok(),
             Phase::Outside => return Ok(()),
             Phase::Active(active) if active.view.roster.is_some() => return Ok(()),

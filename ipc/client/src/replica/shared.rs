@@ -7,6 +7,7 @@
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
+use nix::errno::Errno;
 use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Condvar, Mutex};
 
@@ -44,6 +45,16 @@ type Prepared<O, T> = (Request<O>, Pending<T>);
 pub struct Load {
     pub calls: usize,
     pub bytes: usize,
+}
+
+/// What the replica's thread publishes besides the state of the protocol.
+pub struct Progress<'a> {
+    /// The calls that have ended since the last `exchange`.
+    pub finished: Load,
+    /// The value of [`Current::changes`].
+    pub state_changes: u64,
+    /// Why the thread cannot reread the configuration.
+    pub refresh_error: Option<&'a Error>,
 }
 
 pub struct Inbox<O> {
@@ -100,20 +111,25 @@ impl<O> Inbox<O> {
         !self.is_closed && self.exchanged_at.elapsed() >= STALLED_AFTER
     }
 
-    /// Updates `status` from the protocol. Returns true if at least one of the state, the members and the reason for
-    /// waiting has changed, or if the protocol has reported a new `Loss` of updates.
-    fn update_status<T>(&mut self, protocol: &mut Protocol<T>, state_changes: u64, now: Instant) -> bool {
+    /// Updates `status` from the protocol and the replica's thread. Returns true if the state or a field other than the
+    /// version has changed, or if the protocol has reported a new `Loss` of updates.
+    fn update_status<T>(&mut self, protocol: &mut Protocol<T>, progress: &Progress<'_>, now: Instant) -> bool {
+        let Progress { state_changes, refresh_error, .. } = *progress;
+        let transfer_error = self.readiness.as_ref().err().filter(|error| matches!(error, Error::Transfer(_)));
+        let retrying = transfer_error.or(refresh_error).cloned();
         let is_stalled = self.readiness.is_err() || now.duration_since(self.progressed) >= STALLED_AFTER;
         let (waiting, loss, status) = (is_stalled.then(|| protocol.obstacle()), protocol.take_loss(), &mut self.status);
         let has_other_members = !protocol.members().eq(status.members.iter().copied());
+        let has_other_reasons = waiting != status.waiting || retrying != status.retrying;
         let has_changed =
-            has_other_members || loss.is_some() || waiting != status.waiting || state_changes != self.state_changes;
+            has_other_members || has_other_reasons || loss.is_some() || state_changes != self.state_changes;
         if has_other_members {
             status.members = protocol.members().collect();
         }
         status.id = protocol.id();
         status.version.clone_from(protocol.version());
         status.waiting = waiting;
+        status.retrying = retrying;
         status.loss = loss.or(status.loss.take());
         status.changes += u64::from(has_changed);
         self.state_changes = state_changes;
@@ -142,6 +158,7 @@ impl<S: StateMachine> Shared<S> {
             version: protocol.version().clone(),
             waiting: Some(protocol.obstacle()),
             loss: None,
+            retrying: None,
             failure: None,
             changes: 0,
         };
@@ -217,6 +234,7 @@ impl<S: StateMachine> Shared<S> {
                 result = attempt(inbox);
                 result.is_none()
             };
+            // A timeout leaves `result` empty.
             self.threads.wait_while_for(&mut self.inbox.lock(), must_wait, timeout);
             self.attempt(|_| result)
         })
@@ -248,6 +266,7 @@ impl<S: StateMachine> Shared<S> {
             inbox.readiness = Err(error);
             inbox.status.members.clear();
             inbox.status.waiting = None;
+            inbox.status.retrying = None;
         }
         self.notify();
         self.wake();
@@ -255,13 +274,8 @@ impl<S: StateMachine> Shared<S> {
 
     /// Called regularly by the replica's thread: takes the queued requests, and publishes the status to the callers.
     /// Fails once the replica is closed.
-    pub fn exchange(
-        &self,
-        protocol: &mut Protocol<Caller<S::Output>>,
-        finished: Load,
-        state_changes: u64,
-    ) -> Result<()> {
-        let (readiness, now) = (protocol.readiness(), Instant::now());
+    pub fn exchange(&self, protocol: &mut Protocol<Caller<S::Output>>, progress: &Progress<'_>) -> Result<()> {
+        let (readiness, finished, now) = (protocol.readiness(), progress.finished, Instant::now());
         let mut inbox = self.inbox.lock();
         inbox.pending =
             Load { calls: inbox.pending.calls - finished.calls, bytes: inbox.pending.bytes - finished.bytes };
@@ -279,7 +293,7 @@ impl<S: StateMachine> Shared<S> {
             return inbox.readiness.clone();
         }
         inbox.readiness = readiness;
-        let has_changed = inbox.update_status(protocol, state_changes, now);
+        let has_changed = inbox.update_status(protocol, progress, now);
         drop(inbox);
         if has_changed || finished.calls > 0 {
             self.notify();
@@ -289,18 +303,20 @@ impl<S: StateMachine> Shared<S> {
 
     /// Calls `sleep` with the wake-up eventfd, unless a request is queued. `sleep` returns whether the eventfd is
     /// readable.
-    pub fn rest(&self, sleep: impl FnOnce(BorrowedFd<'_>) -> bool) {
+    pub fn rest(&self, sleep: impl FnOnce(BorrowedFd<'_>) -> Result<bool>) -> Result<()> {
         let mut inbox = self.inbox.lock();
         if !inbox.requests.is_empty() {
-            return;
+            return Ok(());
         }
         inbox.is_asleep = true;
         drop(inbox);
-        let is_woken = sleep(self.wakeup.as_fd());
+        let is_woken = sleep(self.wakeup.as_fd())?;
         self.inbox.lock().is_asleep = false;
-        if is_woken {
-            // The read only resets the counter, so it does not matter if that is already 0.
-            let _ = self.wakeup.read();
+        // The read resets the counter, so `EAGAIN` for a counter of 0 is as good. After any other error, the eventfd
+        // would stay readable and the thread would spin.
+        match is_woken.then(|| self.wakeup.read()) {
+            None | Some(Ok(_) | Err(Errno::EAGAIN)) => Ok(()),
+            Some(Err(error)) => Err(Error::Refused(format!("cannot read an eventfd: {error}"))),
         }
     }
 
@@ -311,7 +327,7 @@ impl<S: StateMachine> Shared<S> {
     }
 
     fn wake(&self) {
-        // The write fails only if the counter is about to overflow, and the eventfd is then readable anyway.
+        // Whatever makes the write fail, the replica's thread wakes by itself within a tick, and checks the inbox.
         let _ = self.wakeup.write(1);
     }
 }

@@ -21,6 +21,9 @@ pub struct Status {
     pub waiting: Option<Wait>,
     /// The last loss in which it has taken part.
     pub loss: Option<Loss>,
+    /// The error of a step that it keeps repeating: a state transfer, or reading the nodelist again. Until the second
+    /// has succeeded, the replica works with the previous nodelist.
+    pub retrying: Option<Error>,
     /// Why it has stopped. It has then left the group for good, and its updates fail with this error.
     pub failure: Option<Error>,
     /// Counts the changes of the state and of the fields above, except `failure`. A read advances the position in `version`, but does not

@@ -28,6 +28,8 @@ pub struct Surroundings {
     size: Size,
     /// When the size is to be read again.
     refresh_at: Option<Instant>,
+    /// The error of the last attempt to read it, and whether the attempt before that has failed too.
+    failure: Option<(Error, bool)>,
 }
 
 impl Surroundings {
@@ -38,7 +40,7 @@ impl Surroundings {
         let (is_quorate, reloads) = (daemon.first(&mut quorum)?.quorate, configuration.watch("config.")?);
         let (size, group) = (read_size(&configuration)?, Group::connect(daemon, format!("replica:{name}").as_bytes())?);
         let daemon = daemon.clone().with_timeout(REFRESH_TIMEOUT);
-        Ok((Surroundings { daemon, quorum, is_quorate, reloads, size, refresh_at: None }, group))
+        Ok((Surroundings { daemon, quorum, is_quorate, reloads, size, refresh_at: None, failure: None }, group))
     }
 
     /// Becomes readable when there may be a new quorum state.
@@ -67,12 +69,20 @@ impl Surroundings {
             return Ok(false);
         }
         match Map::configuration(&self.daemon).and_then(|map| read_size(&map)) {
-            Ok(size) => self.size = size,
+            Ok(size) => (self.size, self.failure) = (size, None),
             Err(Error::UnknownSize) => return Err(Error::UnknownSize),
             // Retry later. If the daemon is gone, the group's connection reports that.
-            Err(_) => self.refresh_at = Some(now + REFRESH_RETRY),
+            Err(error) => {
+                self.failure = Some((error, self.failure.is_some()));
+                self.refresh_at = Some(now + REFRESH_RETRY);
+            }
         }
         Ok(self.refresh_at.is_none())
+    }
+
+    /// Why `refresh` keeps failing. A single failure is left out, because a busy daemon can exceed `REFRESH_TIMEOUT`.
+    pub fn refresh_error(&self) -> Option<&Error> {
+        self.failure.as_ref().filter(|(_, is_repeated)| *is_repeated).map(|(error, _)| error)
     }
 
     /// Makes `refresh` reread the size: on its next call, or at the time of a retry that is already scheduled. This is
@@ -87,6 +97,7 @@ impl Surroundings {
 /// would consider itself the whole cluster.
 fn read_size(configuration: &Map) -> Result<Size> {
     let nodelist = configuration.entries("nodelist.node.")?;
+    // The daemon stores the id of every listed node as a `u32`, so a value of any other kind is not a node's id.
     let ids = nodelist.iter().filter(|(key, _)| key.ends_with(".nodeid")).filter_map(|(_, id)| id.as_u64());
     let listed = BTreeSet::from_iter(ids.filter_map(|id| u32::try_from(id).ok()));
     if !listed.is_empty() {

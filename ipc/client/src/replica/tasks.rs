@@ -54,6 +54,7 @@ impl Tasks {
     pub fn give_way(&self) {
         let mut queue = self.queue.lock();
         if queue.waiting > 0 {
+            // The round ends after a timeout too.
             self.emptied.wait_while_for(&mut queue, |queue| queue.waiting > 0, HANDOVER);
             *queue = Queue { waiting: 0, round: queue.round + 1 };
         }

@@ -165,6 +165,7 @@ impl Reception {
             }
             None => Err("the donor's log does not match".to_owned()),
         };
+        // `fail` keeps the reason for the callers and the status, and schedules another request.
         let mut log = restored.map_err(|reason| self.fail(reason, now)).ok()?;
         log.append(&mut self.log);
         Some(log)

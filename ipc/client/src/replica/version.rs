@@ -208,6 +208,7 @@ impl FromStr for Version {
 
     fn from_str(text: &str) -> Result<Version, Error> {
         let text = text.trim();
+        // A field that is no number ends the list, and the comparison below then rejects the text.
         let fields = text.split('.').skip(1).map_while(|field| u64::from_str_radix(field, 16).ok());
         let version = Version::take(&mut &Vec::from_iter(fields.flat_map(u64::to_le_bytes))[..]);
         let version = version.filter(|version| version.to_string() == text);

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
+use nix::errno::Errno;
 use nix::poll::{poll, PollFd, PollFlags};
 
 use super::protocol::{Outcome, Protocol};
 use super::queue::Call;
-use super::shared::{Caller, Load, Shared};
+use super::shared::{Caller, Load, Progress, Shared};
 use super::surroundings::Surroundings;
 use super::{ReplicaOptions, StateMachine};
 use crate::{Error, Event, Group, Result};
@@ -46,6 +47,7 @@ impl<S: StateMachine> Worker<S> {
         initial: S,
         options: ReplicaOptions,
     ) -> Result<(Arc<Shared<S>>, JoinHandle<()>)> {
+        // A clock before 1970 or after 2554 counts as 0. A new history still exceeds all that the members remember.
         let clock = SystemTime::UNIX_EPOCH.elapsed().ok().and_then(|time| time.as_nanos().try_into().ok());
         let (seed, has_details) = (RandomState::new().hash_one(group.member()), options.has_details);
         let mut protocol = Protocol::new(group.member(), seed, clock.unwrap_or(0), options);
@@ -73,6 +75,7 @@ impl<S: StateMachine> Worker<S> {
         // Leave the group before reporting the error, because a caller that sees it may join again at once.
         self.group.sender.shut_down();
         self.shared.close(error.clone());
+        // This takes the last requests, and returns the first error with which the replica was closed.
         let error = self.exchange().err().unwrap_or(error);
         self.protocol.stop(&error);
         self.report_failures();
@@ -156,7 +159,12 @@ impl<S: StateMachine> Worker<S> {
     }
 
     fn exchange(&mut self) -> Result<()> {
-        self.shared.exchange(&mut self.protocol, std::mem::take(&mut self.finished), self.state_changes)
+        let progress = Progress {
+            finished: std::mem::take(&mut self.finished),
+            state_changes: self.state_changes,
+            refresh_error: self.surroundings.refresh_error(),
+        };
+        self.shared.exchange(&mut self.protocol, &progress)
     }
 
     fn report_failures(&mut self) {
@@ -170,12 +178,16 @@ impl<S: StateMachine> Worker<S> {
         self.shared.rest(|wakeup: BorrowedFd<'_>| {
             let sources = [self.group.as_fd(), self.surroundings.quorum_fd(), wakeup];
             let mut fds = sources.map(|fd| PollFd::new(fd, PollFlags::POLLIN));
-            // An interrupted poll is harmless: it only shortens the wait.
-            let _ = poll(&mut fds, milliseconds);
+            match poll(&mut fds, milliseconds) {
+                // A signal only shortens the wait. Any other error would repeat at once, and the thread would spin.
+                Ok(_) | Err(Errno::EINTR) => {}
+                Err(error) => return Err(Error::Refused(format!("cannot poll: {error}"))),
+            }
+            // An unknown event counts as readable, so that the read reports what it means.
             let [_, quorum_readable, is_woken] = fds.map(|fd| fd.any().unwrap_or(true));
             has_quorum_event = quorum_readable;
-            is_woken
-        });
+            Ok(is_woken)
+        })?;
         if has_quorum_event {
             self.protocol.set_quorate(self.surroundings.is_quorate()?);
         }
@@ -191,7 +203,7 @@ fn finish<O>(mut call: Call<Caller<O>>, outcome: Outcome<O>, finished: &mut Load
         (Caller::Barrier(promise), Outcome::Passed(restores)) => promise.complete(Ok(restores)),
         (Caller::Barrier(promise), Outcome::Failed(error)) => promise.complete(Err(error)),
         // A call gets the outcome of the other kind of call only if another replica's entry had the same id as this
-        // call.
+        // call. Dropping the promise reports `UnknownOutcome`.
         (Caller::Update(_), Outcome::Passed(_)) | (Caller::Barrier(_), Outcome::Applied(_)) => {}
     }
 }
