@@ -1,22 +1,25 @@
 //! The asynchronous API of `evensong-client` (feature `tokio`).
 
 use std::future::{poll_fn, Future};
-use std::pin::Pin;
+use std::pin::{pin, Pin};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
 
 use evensong_client::{
-    AsyncDaemon, AsyncGroup, AsyncMap, AsyncReplica, AsyncWatch, Error, Event, OnLoss, Replica, ReplicaOptions,
+    AsyncDaemon, AsyncGroup, AsyncMap, AsyncReplica, AsyncWatch, Error, Event, OnLoss, Replica, ReplicaOptions, State,
     StateMachine, Update, Value, Wait,
 };
 use futures_core::Stream;
 use tokio::time::timeout;
 
 use crate::groups::tight;
+use crate::linearizability::End;
 use crate::replicas::Journal;
 use crate::{single, TIMEOUT};
 
-fn block_on(test: impl Future<Output = ()> + Send) {
+pub fn block_on(test: impl Future<Output = ()> + Send) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     runtime.block_on(async { timeout(TIMEOUT, test).await }).expect("no hang");
 }
@@ -157,5 +160,81 @@ fn case_api_9_a_join_succeeds_after_a_cancelled_one() {
             drop(join);
             assert_eq!(AsyncGroup::join(&daemon, "g").await.err(), None);
         }
+    });
+}
+
+#[test]
+fn a_read_of_a_locked_state_sleeps_until_it_is_woken() {
+    let (_running, daemon) = single();
+    let (key, gate) = std::sync::mpsc::channel();
+    block_on(async {
+        let replica = AsyncReplica::join(&daemon, "j", Gate(gate), options()).await.expect("a replica");
+        let update = replica.submit(b"").await.expect("space");
+        while replica.status().waiting != Some(Wait::State) {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        let (mut read, mut polls) = (pin!(replica.read_local(|_| ())), 0);
+        let counted = poll_fn(|context| {
+            polls += 1;
+            read.as_mut().poll(context)
+        });
+        assert!(timeout(Duration::from_millis(200), counted).await.is_err());
+        // The read is polled at the start, and once more when the timeout wakes the task.
+        assert!(polls <= 2, "{polls}");
+        drop(key);
+        assert_eq!((read.await, update.await), (Ok(()), Ok(())));
+    });
+}
+
+/// Counts its updates, each of which takes 2 ms.
+struct Slow(usize);
+
+impl State for Slow {
+    type Output = ();
+
+    fn apply(&mut self, _: &[u8]) {
+        std::thread::sleep(Duration::from_millis(2));
+        self.0 += 1;
+    }
+
+    fn snapshot(&self) -> std::io::Result<Vec<u8>> {
+        Ok(self.0.to_le_bytes().to_vec())
+    }
+
+    fn restore(snapshot: Vec<u8>) -> std::io::Result<Slow> {
+        snapshot[..].try_into().map(usize::from_le_bytes).map(Slow).map_err(std::io::Error::other)
+    }
+}
+
+#[test]
+fn a_read_beside_a_busy_writer_waits_for_one_batch_of_updates() {
+    const WINDOW: usize = 8;
+    let (_running, daemon) = single();
+    let (mut joined, is_over) = (None, AtomicBool::new(false));
+    block_on(async { joined = Some(AsyncReplica::join(&daemon, "j", Slow(0), options()).await.expect("a replica")) });
+    let replica = joined.expect("a replica");
+    std::thread::scope(|scope| {
+        let _end = End(&is_over);
+        for _ in 0..WINDOW {
+            scope.spawn(|| {
+                block_on(async {
+                    while !is_over.load(Relaxed) {
+                        assert_eq!(replica.update(b"").await, Ok(()));
+                    }
+                })
+            });
+        }
+        block_on(async {
+            let mut counts = Vec::new();
+            while counts.len() < 22 {
+                counts.push(replica.read_local(|slow| slow.0).await.expect("the state"));
+                counts.dedup();
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            let mut passed = Vec::from_iter(counts.windows(2).map(|pair| pair[1] - pair[0]));
+            passed.sort_unstable();
+            // The median ignores the reads for which the host did not schedule this thread in time.
+            assert!(passed[passed.len() / 2] <= WINDOW, "{passed:?}");
+        });
     });
 }

@@ -135,3 +135,18 @@ fn timed_a_new_leader_follows_a_crashed_daemon_within_half_a_second() {
         assert!(start.elapsed() < Duration::from_millis(500), "{:?}", start.elapsed());
     });
 }
+
+#[test]
+fn timed_a_stopped_leader_is_replaced_within_13_seconds_and_learns_of_it() {
+    c_tests::stall::timed(Duration::from_secs(1), || {
+        let Some(lab) = cluster() else { return };
+        let mut election = Election::new(&lab);
+        let ((leader, token), start) = (election.agree(&ALL, (0, 0)), Instant::now());
+        assert!(election.candidates.get_mut(&leader).is_some_and(|it| it.signal(Signal::SIGSTOP)));
+        let successor = election.agree(&others(leader), above(token));
+        println!("a new leader after {:?}", start.elapsed());
+        assert!((9..13).contains(&start.elapsed().as_secs()), "{:?}", start.elapsed());
+        assert!(election.candidates.get_mut(&leader).is_some_and(|it| it.signal(Signal::SIGCONT)));
+        assert_eq!(election.agree(&ALL, token), successor);
+    });
+}

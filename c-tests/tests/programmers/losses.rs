@@ -1,18 +1,15 @@
 //! Restarts most or all replicas on real daemons. An acknowledged update must survive, or the application must be
 //! notified of the loss.
 
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{mpsc, Arc, Mutex};
-use std::time::Duration;
+use std::sync::mpsc;
 
 use c_tests::lab::{Config, Engine, Lab};
 use evensong_client::{Daemon, Error, Loss, OnLoss, Replica, ReplicaOptions, Version, Wait};
 
-use crate::linearizability::End;
 use crate::replicas::Journal;
-use crate::{cluster, on, while_stopped, TIMEOUT};
+use crate::{cluster, on, TIMEOUT};
 
-const ALL: [usize; 3] = [1, 2, 3];
+pub const ALL: [usize; 3] = [1, 2, 3];
 
 type Saved = (Vec<u8>, Version);
 
@@ -76,7 +73,7 @@ fn written(lab: &Lab, rule: fn(&Loss) -> OnLoss) -> [Service; 3] {
 }
 
 /// Cuts a node off, waits for both rings, and returns the other nodes.
-fn isolate(lab: &Lab, node: usize) -> Vec<usize> {
+pub fn isolate(lab: &Lab, node: usize) -> Vec<usize> {
     let others = Vec::from_iter(ALL.into_iter().filter(|other| *other != node));
     lab.split(&[&[node], &others]);
     [&[node][..], &others].into_iter().for_each(|ring| _ = lab.wait_for_ring(ring));
@@ -85,7 +82,7 @@ fn isolate(lab: &Lab, node: usize) -> Vec<usize> {
 
 /// Restarts daemons without their state files, like containers without a volume, so that their ring sequence numbers
 /// start over.
-fn wipe(lab: &Lab, nodes: &[usize]) {
+pub fn wipe(lab: &Lab, nodes: &[usize]) {
     nodes.iter().for_each(|node| lab.node(*node).kill());
     for node in nodes {
         lab.node(*node).shell("rm -f /var/lib/corosync/ringid_* /var/lib/evensong/ringid_*");
@@ -106,7 +103,7 @@ fn old_file(node: usize, totem: &str, interface: &str, rest: &str) -> String {
 }
 
 /// Three nodes whose files list the cluster in `member` sections instead of a nodelist.
-fn cluster_with_members() -> Option<Lab> {
+pub fn cluster_with_members() -> Option<Lab> {
     let lab = Lab::new(3)?;
     lab.configure(Config::default());
     let members = ALL.map(|number| format!("member {{;memberaddr: 10.88.0.{number};}}")).join(";");
@@ -209,136 +206,4 @@ fn case_api_6_the_later_history_wins_and_the_other_side_can_keep_its_state() {
     let error = third.replica.wait_until_ready(TIMEOUT);
     assert!(matches!(&error, Err(Error::Lost(loss)) if matches!(**loss, Loss::Discards { .. })), "{error:?}");
     assert_eq!((first.contents(), save(&third.replica).0), (b"new".to_vec(), b"first old".to_vec()));
-}
-
-/// Three replicas that receive updates throughout the test, and a record of which updates were acknowledged and how
-/// many losses were reported.
-#[derive(Default)]
-struct History {
-    replicas: [Mutex<Option<Arc<Replica<Journal>>>>; 3],
-    losses: Arc<AtomicU32>,
-    counter: AtomicU32,
-    /// The value of each acknowledged update, with the number of losses that were reported before its call.
-    acknowledged: Mutex<Vec<(u32, u32)>>,
-    is_over: AtomicBool,
-}
-
-impl History {
-    fn replica(&self, node: usize) -> Option<Arc<Replica<Journal>>> {
-        self.replicas[node - 1].lock().expect("no panic").clone()
-    }
-
-    fn start(&self, lab: &Lab, node: usize, saved: Option<Saved>) {
-        let losses = Arc::clone(&self.losses);
-        let options = ReplicaOptions::new(move |_| {
-            losses.fetch_add(1, Ordering::SeqCst);
-            OnLoss::Continue
-        });
-        let replica = resume(&on(lab, node), saved, options.timeout(Duration::from_secs(2)));
-        *self.replicas[node - 1].lock().expect("no panic") = Some(Arc::new(replica));
-    }
-
-    fn end(&self, lab: &Lab, node: usize) -> Saved {
-        let replica = self.replicas[node - 1].lock().expect("no panic").take().expect("a replica");
-        lab.wait_until("its calls end", || Arc::strong_count(&replica) == 1);
-        save(&replica)
-    }
-
-    fn write(&self, node: usize) -> bool {
-        let (value, losses) = (self.counter.fetch_add(1, Ordering::SeqCst), self.losses.load(Ordering::SeqCst));
-        let has_succeeded = self.replica(node).is_some_and(|replica| replica.update(&value.to_le_bytes()).is_ok());
-        self.acknowledged.lock().expect("no panic").extend(has_succeeded.then_some((value, losses)));
-        has_succeeded
-    }
-
-    /// Waits until these nodes accept updates, and returns how many acknowledged updates have been lost since the last
-    /// call. Asserts that a loss was reported after each of those updates began.
-    fn lost(&self, lab: &Lab, nodes: &[usize]) -> usize {
-        nodes.iter().for_each(|node| lab.wait_until("an update", || self.write(*node)));
-        let mut lost = self.acknowledged.lock().expect("no panic").clone();
-        let mut read = Err(Error::Timeout);
-        lab.wait_until("a read", || {
-            read = self.replica(nodes[0]).expect("a replica").read(|journal| journal.bytes.clone());
-            read.is_ok()
-        });
-        let values =
-            Vec::from_iter(read.expect("the read succeeded").as_chunks().0.iter().copied().map(u32::from_le_bytes));
-        lost.retain(|(value, _)| !values.contains(value));
-        assert!(lost.iter().all(|(_, losses)| self.losses.load(Ordering::SeqCst) > *losses), "silently lost: {lost:?}");
-        self.acknowledged.lock().expect("no panic").retain(|update| !lost.contains(update));
-        lost.len()
-    }
-
-    fn faults(&self, lab: &Lab) {
-        println!("a rolling restart");
-        for node in ALL {
-            self.end(lab, node);
-            lab.node(node).restart();
-            self.start(lab, node, None);
-            assert_eq!(self.lost(lab, &ALL), 0);
-        }
-        let losses = self.losses.load(Ordering::SeqCst);
-        println!("a stopped replica");
-        let stopped = self.replica(1).expect("a replica");
-        while_stopped(lab, &stopped, || {
-            lab.node(2).tool("corosync-cmapctl -s runtime.force_gather str yes");
-            lab.wait_until("a view without it", || self.replica(2).is_some_and(|it| it.status().members.len() == 2));
-            assert_eq!(self.lost(lab, &[2, 3]), 0);
-        });
-        drop(stopped);
-        assert_eq!((self.lost(lab, &ALL), self.losses.load(Ordering::SeqCst)), (0, losses));
-
-        println!("a majority restarts beside a survivor");
-        [1, 2].into_iter().for_each(|node| drop(self.end(lab, node)));
-        [1, 2].into_iter().for_each(|node| self.start(lab, node, None));
-        assert_eq!(self.lost(lab, &ALL), 0);
-        println!("all restart from their saved states, without their state directories");
-        let saved = ALL.map(|node| self.end(lab, node));
-        wipe(lab, &ALL);
-        ALL.into_iter().zip(saved).for_each(|(node, saved)| self.start(lab, node, Some(saved)));
-        assert_eq!(self.lost(lab, &ALL), 0);
-
-        println!("a majority loses everything while the third node is cut off");
-        let others = isolate(lab, 3);
-        others.iter().for_each(|node| drop(self.end(lab, *node)));
-        wipe(lab, &others);
-        others.iter().for_each(|node| self.start(lab, *node, None));
-        assert!(self.lost(lab, &others) > 0);
-        lab.heal();
-        assert_eq!(self.lost(lab, &ALL), 0);
-        println!("all restart with nothing");
-        ALL.into_iter().for_each(|node| drop(self.end(lab, node)));
-        ALL.into_iter().for_each(|node| self.start(lab, node, None));
-        assert!(self.lost(lab, &ALL) > 0);
-    }
-}
-
-fn survives_or_is_reported(lab: &Lab) {
-    let history = &History::default();
-    ALL.into_iter().for_each(|node| history.start(lab, node, None));
-    assert_eq!(history.lost(lab, &ALL), 0);
-    std::thread::scope(|scope| {
-        let _end = End(&history.is_over);
-        for node in ALL {
-            scope.spawn(move || {
-                while !history.is_over.load(Ordering::Relaxed) {
-                    history.write(node);
-                    std::thread::sleep(Duration::from_millis(20));
-                }
-            });
-        }
-        history.faults(lab);
-    });
-}
-
-#[test]
-fn an_acknowledged_update_survives_or_its_loss_is_reported() {
-    let Some(lab) = cluster() else { return };
-    survives_or_is_reported(&lab);
-}
-
-#[test]
-fn an_acknowledged_update_survives_or_its_loss_is_reported_without_a_nodelist() {
-    let Some(lab) = cluster_with_members() else { return };
-    survives_or_is_reported(&lab);
 }

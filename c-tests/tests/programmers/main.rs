@@ -3,8 +3,12 @@
 
 mod asynchronous;
 mod election;
+mod faults;
 mod groups;
+mod history;
 mod isolate;
+mod leases;
+mod ledger;
 mod linearizability;
 mod losses;
 mod machine;
@@ -19,7 +23,7 @@ mod waits;
 use std::time::Duration;
 
 use c_tests::lab::{Config, Engine, Lab};
-use evensong_client::{Daemon, Replica, State, Wait};
+use evensong_client::{Daemon, Replica, StateMachine, Wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -43,7 +47,7 @@ fn on(lab: &Lab, node: usize) -> Daemon {
 
 /// Holds the lock of a replica's state while `test` runs, which stops the replica's thread. `test` starts only once the
 /// thread waits for the lock, because until then the replica can still take part in a new view.
-fn while_stopped<S: State>(lab: &Lab, replica: &Replica<S>, test: impl FnOnce()) {
+fn while_stopped<S: StateMachine>(lab: &Lab, replica: &Replica<S>, test: impl FnOnce()) {
     replica.read_local(|_| {
         lab.wait_until("the replica's thread stops", || replica.status().waiting == Some(Wait::State));
         test();

@@ -4,12 +4,14 @@
 #![expect(deprecated, reason = "these tests are programs of release 0.3.0, which must keep working")]
 
 use std::io;
+use std::os::unix::fs::symlink;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 
 use c_tests::lab::Lab;
-use evensong_client::{Error, Group, Replica, State};
+use evensong_client::{Daemon, Error, Group, Map, Replica, State, Value};
+use evensong_proto::SOCKET_NAME;
 
 use crate::{cluster, on, single, TIMEOUT};
 
@@ -86,9 +88,10 @@ fn a_failed_snapshot_or_restore_is_reported_and_retried() {
         switch.store(1, Ordering::Relaxed);
         let third = join(&lab, 3, Journal::default());
         assert_eq!(third.update(b"never"), Err(Error::Transfer(reason.into())));
+        lab.wait_until("the status names it", || third.status().retrying == Some(Error::Transfer(reason.into())));
         assert!(first.update(b"+").is_ok() && third.read_local(|journal| journal.bytes.is_empty()));
         switch.store(0, Ordering::Relaxed);
-        assert_eq!(contents(&third), contents(&first));
+        assert_eq!((contents(&third), third.status().retrying), (contents(&first), None));
     }
     assert_eq!(contents(&first), b"initial++");
 }
@@ -181,4 +184,47 @@ fn oversized_updates_a_panic_and_a_lost_daemon_are_errors() {
         (Err(Error::Disconnected), Err(Error::Disconnected))
     );
     assert_eq!(other.read_local(|journal| journal.bytes.clone()), b"kept");
+}
+
+#[test]
+fn a_failed_replica_names_its_failure_and_hands_out_a_version_only_for_an_intact_state() {
+    let (mut running, daemon) = single();
+    let [panicked, orphan] =
+        ["a", "b"].map(|name| Replica::join(&daemon, name, Journal::default()).expect("a replica"));
+    let failure = |replica: &Replica<Journal>| loop {
+        if let Err(error) = replica.wait_for_change(&replica.status(), TIMEOUT).map(|it| it.expect("a change")) {
+            return error;
+        }
+    };
+    assert_eq!((panicked.update(b"a"), orphan.update(b"b"), panicked.status().failure), (Ok(1), Ok(1), None));
+    assert_eq!(panicked.update(b"panic"), Err(Error::UnknownOutcome));
+    let error = Error::Stopped("its state has panicked");
+    assert_eq!((failure(&panicked), panicked.status().failure), (error.clone(), Some(error.clone())));
+    assert_eq!(panicked.read_with_version(|_, _| ()), Err(error));
+
+    running.kill();
+    assert_eq!((failure(&orphan), orphan.status().failure), (Error::Disconnected, Some(Error::Disconnected)));
+    assert_eq!(orphan.read_with_version(|journal, _| journal.bytes.clone()), Ok(b"b".to_vec()));
+}
+
+#[test]
+fn a_replica_that_cannot_read_the_nodelist_again_says_so() {
+    let (running, daemon) = single();
+    // The replica reaches its daemon through a link. Without the link, it cannot open further connections.
+    let link = running.dir().join("link");
+    symlink(running.run_dir(), &link).expect("a new path");
+    let replica = Replica::join(&Daemon::at(&link), "journal", Journal::default()).expect("a replica");
+    assert_eq!(replica.update(b"a"), Ok(1));
+    let awaits = |expected: Option<Error>| {
+        let mut status = replica.status();
+        while status.retrying != expected {
+            status = replica.wait_for_change(&status, TIMEOUT).expect("a daemon").expect("a change");
+        }
+    };
+    std::fs::remove_file(&link).expect("a link");
+    // A change under `config.` announces a reload.
+    assert_eq!(Map::configuration(&daemon).and_then(|map| map.set("config.test", Value::U8(1))), Ok(()));
+    awaits(Some(Error::NoDaemon(link.join(SOCKET_NAME))));
+    symlink(running.run_dir(), &link).expect("a new path");
+    awaits(None);
 }
