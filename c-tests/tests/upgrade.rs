@@ -321,22 +321,24 @@ fn a_checkpoint_is_replicated_in_a_mixed_ring() {
     assert!(lab.node(1).log().lines().count() < 200, "{}", lab.log_tails());
 }
 
-/// Builds the release's example of a replicated counter, unchanged, with the crate `evensong-client` of `client`.
-fn counter(client: Build) -> PathBuf {
+/// Builds one of the release's examples, unchanged, with the crate `evensong-client` of `client`.
+fn example(name: &str, client: Build) -> PathBuf {
     let tree = if matches!(client, Release) { release_tree() } else { stage::root() };
-    let project = stage::scratch().join(format!("upgrade/counter-{client:?}"));
+    let project = stage::scratch().join(format!("upgrade/{name}-{client:?}"));
     let manifest = format!(
-        "[workspace]\n[package]\nname = \"counter\"\nedition = \"2021\"\n\
-         [[bin]]\nname = \"counter\"\npath = {:?}\n[dependencies]\nevensong-client.path = {:?}\n",
-        release_tree().join("ipc/client/examples/counter.rs"),
+        "[workspace]\n[package]\nname = {name:?}\nedition = \"2021\"\n\
+         [[bin]]\nname = {name:?}\npath = {:?}\n[dependencies]\nevensong-client.path = {:?}\n",
+        release_tree().join(format!("ipc/client/examples/{name}.rs")),
         tree.join("ipc/client")
     );
+    // The examples share the compiled crate.
+    let target = project.with_file_name(format!("examples-{client:?}"));
     fs::create_dir_all(&project).and_then(|()| fs::write(project.join("Cargo.toml"), manifest)).expect("a directory");
     fs::copy(tree.join("Cargo.lock"), project.join("Cargo.lock")).expect("a lock file");
     let mut cargo = Program::new(env!("CARGO")).command();
-    cargo.args(["build", "-q", "--offline", "--target-dir", "target"]).current_dir(&project);
+    cargo.args(["build", "-q", "--offline", "--target-dir"]).arg(&target).current_dir(&project);
     c_tests::compile::run(cargo, &project);
-    project.join("target/debug/counter")
+    target.join("debug").join(name)
 }
 
 #[test]
@@ -348,7 +350,7 @@ fn replicas_that_use_the_client_crate_are_upgraded_and_downgraded_one_by_one() {
     lab.configure(config());
     (1..).zip([Release, Current, Current]).for_each(|(number, daemon)| start(&lab, number, daemon));
     lab.wait_for_ring(&[1, 2, 3]);
-    let programs = [Release, Current].map(counter);
+    let programs = [Release, Current].map(|client| example("counter", client));
     let run = |node: usize, client: Build| {
         let mut counter = lab.node(node).client(&programs[client as usize]).timeout(Duration::from_secs(600)).spawn();
         assert!(counter.line().is_some(), "{}", counter.stderr_text());
@@ -380,4 +382,49 @@ fn replicas_that_use_the_client_crate_are_upgraded_and_downgraded_one_by_one() {
             lab.wait_until("the stopped replica catches up", || ask(&mut counters[2], "") == format!("counter: {sum}"));
         }
     }
+}
+
+/// Waits for a candidate to name a leader with a token above `previous`. Returns that token, and whether the candidate
+/// itself leads.
+fn next_leader(candidate: &mut Running, previous: (u64, u64)) -> ((u64, u64), bool) {
+    loop {
+        let line = candidate.line_within(Duration::from_secs(60));
+        let line = line.unwrap_or_else(|| panic!("no leader after {previous:?}: {}", candidate.stderr_text()));
+        let token = line.split_once(" with token ").and_then(|(_, token)| token.split_once('.'));
+        let token = token.map(|(history, at)| (history.parse().expect("a number"), at.parse().expect("a number")));
+        if let Some(token) = token.filter(|token| *token > previous) {
+            return (token, line.starts_with("I lead"));
+        }
+    }
+}
+
+/// The candidates are the release's program, the same source with the current crate, and the current example. Only the
+/// last has a lease, which must suffice to replace a stopped leader of the release.
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn old_and_new_candidates_share_an_election() {
+    if !release_tree().join("ipc/client/examples/election.rs").exists() {
+        return c_tests::note("this release has no election: the example was added in 0.4.0");
+    }
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config());
+    lab.form(&[Engine::Evensong; 3]);
+    let [old, rebuilt] = [Release, Current].map(|client| example("election", client));
+    let run = |node: usize, program: &Path| lab.node(node).client(program).timeout(Duration::from_secs(600)).spawn();
+
+    // Two programs of the release elect one of them. The other is then upgraded, and the third node joins.
+    let mut candidates = Vec::from([1, 2].map(|node| run(node, &old)));
+    let (first, leads) = next_leader(&mut candidates[0], (0, 0));
+    let (leader, follower) = if leads { (0, 1) } else { (1, 0) };
+    candidates.push(run(3, Path::new(env!("CARGO_BIN_EXE_example-election"))));
+    assert_eq!(next_leader(&mut candidates[2], (0, 0)), (first, false));
+    candidates[follower].kill();
+    candidates[follower] = run(follower + 1, &rebuilt);
+    assert_eq!(next_leader(&mut candidates[follower], (0, 0)), (first, false));
+
+    assert!(candidates[leader].signal(Signal::SIGSTOP));
+    let [(second, one), (same, other)] = [follower, 2].map(|index| next_leader(&mut candidates[index], first));
+    assert!(second == same && one != other);
+    assert!(candidates[leader].signal(Signal::SIGCONT));
+    assert_eq!(next_leader(&mut candidates[leader], first), (second, false));
 }
