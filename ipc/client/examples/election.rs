@@ -8,8 +8,8 @@
 use evensong_client::{Daemon, Election, ElectionOptions, Error, OnLoss};
 
 fn run() -> Result<(), Error> {
-    // After a loss, the candidates simply elect again. If none of them remembers the last token, the next one is derived
-    // from the system clock, so it is greater only if the clocks are synchronized.
+    // After a loss, the candidates simply elect again. If none of them remembers the last token, the next one is
+    // derived from the system clock, so it is greater only if the clocks are synchronized.
     let options = ElectionOptions::new(|loss| {
         eprintln!("note: {loss}");
         OnLoss::Continue

@@ -143,7 +143,8 @@ impl<H: AsFd> Source<H> {
                 return Poll::Ready(item);
             }
             ready!(self.socket.poll_read_ready(context)).map_err(refused)?;
-            // Clear tokio's cached readiness before the next attempt. The call does no I/O, and returns only this error.
+            // Clear tokio's cached readiness before the next attempt. The call does no I/O, and returns only this
+            // error.
             let _: io::Result<()> = self.socket.try_io(Interest::READABLE, || Err(ErrorKind::WouldBlock.into()));
         }
     }

@@ -81,8 +81,8 @@ impl Attendance {
 
     /// Whether the base has every entry that `set` has committed, and no other view of `set` can form meanwhile.
     ///
-    /// Any half of the nodes overlaps every majority. So if half of them vouch, each committed entry was acknowledged by
-    /// one of those. But two halves do not overlap, and each could be reconfigured to go on alone. A majority must
+    /// Any half of the nodes overlaps every majority. So if half of them vouch, each committed entry was acknowledged
+    /// by one of those. But two halves do not overlap, and each could be reconfigured to go on alone. A majority must
     /// therefore be present as well.
     fn guarantees(&self, set: &NodeSet) -> bool {
         set.is_half(set.count(&self.vouching)) && set.is_majority(set.count(&self.present))

@@ -14,7 +14,8 @@ pub trait State: Sized + Send + 'static {
     type Output: Send + 'static;
 
     /// Applies an update. Every replica gets the same updates in the same order, so the effect must depend on nothing
-    /// else: no clock, randomness or local file. Reject a bad update through the output, not by panicking.
+    /// else: no clock, randomness or local file. Reject a bad update through the output: a panic stops the replica, and
+    /// its state can no longer be saved.
     fn apply(&mut self, update: &[u8]) -> Self::Output;
 
     /// Encodes the whole state for a replica that lacks it.
@@ -24,7 +25,7 @@ pub trait State: Sized + Send + 'static {
     fn restore(snapshot: Vec<u8>) -> io::Result<Self>;
 }
 
-/// The general form of [`State`], for services such as locks, sessions and elections.
+/// The general form of [`State`], for services such as locks and sessions.
 ///
 /// It learns which replica has sent each update and which replicas have departed, in the same order on all replicas. It
 /// also loads a snapshot in place, so it can keep local parts, such as a channel that tells the program about changes.

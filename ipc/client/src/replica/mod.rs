@@ -2,7 +2,7 @@
 //!
 //! [`Replica`] is a handle to a thread (`worker`), with which it shares the state and its requests (`shared`). The
 //! thread feeds the group's events to `protocol`, which explains the algorithm. `version` explains how losses are
-//! recognized.
+//! recognized, and `nodes` how the cluster's nodes can change.
 
 mod current;
 mod forming;
@@ -106,7 +106,7 @@ use crate::{Daemon, Error, Result};
 ///
 /// The *nodes* are those of the nodelist, or else of the `member` list. With neither list, `quorum.expected_votes` is
 /// taken as their number. Each node counts once, whatever its votes, and a quorum device does not count. So a cluster
-/// of two needs both nodes. Add or remove one node at a time, and let an update succeed in between.
+/// of two needs both nodes.
 ///
 /// - An update **succeeds** once replicas on more than half of the nodes hold it in memory. Successful updates and
 ///   [`Replica::read`] are linearizable, and one replica's updates keep their order.
@@ -123,11 +123,28 @@ use crate::{Daemon, Error, Result};
 ///   of the group. A new replica waits for a minute if the sender of its snapshot stops. The daemon disconnects a
 ///   replica that falls 160 MiB behind and then reads nothing for `evensong.replica_timeout_ms`, a second by default.
 ///
+/// # Adding and removing nodes
+///
+/// The guarantee is judged by the nodes under which the latest updates were made, not by those that are configured
+/// now. The replicas adopt a new nodelist once they run on more than half of the previous nodes and on more than half
+/// of the new ones. While the daemons' lists differ, the nodes of all lists count.
+///
+/// So no update is lost and no [`Loss`] is reported if you take one node at a time:
+///
+/// 1. Check that [`Status::members`] has a replica on every node that stays.
+/// 2. Change the nodelist, and reload all daemons.
+/// 3. Start the replica of an added node, and let an update succeed.
+///
+/// Removing half of the nodes or more reports a loss, even from two nodes to one: the replicas cannot know whether the
+/// removed ones have newer updates or go on by themselves. Removing a node that [`Wait::AbsentNodes`] names ends that
+/// wait, with a loss as well. Keep removed nodes stopped. Otherwise two groups can go on side by side, each without the
+/// other's updates and stamps, and only the one that has begun a new history is told.
+///
 /// # When the guarantee ends
 ///
-/// **The crate keeps no log on disk.** Once half of the nodes have new replicas, updates can be lost, and the
-/// application is told of each such [`Loss`] before it happens. The application can accept the loss, or stop the
-/// replica.
+/// **The crate keeps no log on disk.** Once half of the nodes have new replicas or are removed, updates can be lost,
+/// and the application is told of each such [`Loss`] before it happens. The application can accept the loss, or stop
+/// the replica. [Stamps](Stamp) never fall unless a loss was reported.
 ///
 /// - The replicas continue from the newest copy that any of them has: in memory, or [saved](ReplicaOptions::resume) by
 ///   the application. If there is none, they start from the `initial` value of the member with the lowest node id and
@@ -136,13 +153,16 @@ use crate::{Daemon, Error, Result};
 ///   case it has to discard its own. [`ReplicaOptions::wait_for_all`] prevents that.
 ///
 /// A group with a replica of release 0.3.0 follows that release's rules: it waits for every member, and may not notice
-/// a loss. A loss can go unnoticed until the first update after the last such replica has left.
+/// a loss. A loss can go unnoticed until the first update after the last such replica has left. A group with a
+/// replica of release 0.4.0 is judged by the nodes that are configured now, so it may not notice a loss when nodes are
+/// added or removed.
 ///
 /// # Rolling restart
 ///
 /// To restart or upgrade the replicas or their daemons without a loss, take one node at a time:
 ///
-/// 1. Check that [`Status::members`] has a replica on every node, and that none of them is [waiting](Status::waiting).
+/// 1. Check that [`Status::members`] has a replica on every node, and that none of them is [waiting](Status::waiting)
+///    or has [failed](Status::failure).
 /// 2. Restart the node's replica, with or without its daemon.
 /// 3. Wait until [`Replica::wait_until_ready`] has succeeded in the new process. Only then does it hold the state.
 ///
@@ -154,7 +174,8 @@ use crate::{Daemon, Error, Result};
 ///   snapshot's sender leaves or the membership changes. A replica that has missed a change of the group needs a
 ///   snapshot.
 /// - A replica ends with [`Error::Stopped`] if 256 MiB of updates wait for its snapshot, if it is not among the first
-///   128 members by node id and pid, or if a method of its state panics.
+///   128 members by node id and pid, or if a method of its state or its loss handler panics. [`Status::failure`] then
+///   has the error. A panic in the closure of a read reaches only its caller.
 pub struct Replica<S: StateMachine> {
     shared: Arc<Shared<S>>,
     timeout: Duration,

@@ -15,8 +15,8 @@
 //!   that some member has acknowledged within a view thus have no gap on any member, so a rank covers only those.
 //!
 //! A member that is stopped does not report. The others then *close* the view, which means that they form it without
-//! that member (see `forming`). Its late report starts the next view. A reload that changes the cluster's nodes starts a
-//! view too (see `nodes`).
+//! that member (see `forming`). Its late report starts the next view. A reload that changes the cluster's nodes starts
+//! a view too (see `nodes`).
 
 use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -183,8 +183,8 @@ impl<T> Protocol<T> {
         self.quorate = quorate;
     }
 
-    /// Sets the configured nodes after a reload. A change needs a new view, which a `Restart` message starts at the same
-    /// point for all members. No view has to end for it before the first ring event, when `nodes` is 0.
+    /// Sets the configured nodes after a reload. A change needs a new view, which a `Restart` message starts at the
+    /// same point for all members. No view has to end for it before the first ring event, when `nodes` is 0.
     pub fn set_nodes(&mut self, nodes: u64, listed: &BTreeSet<u32>) {
         self.restart_is_due |= nodes > 0 && (self.cluster.nodes != nodes || self.cluster.listed != *listed);
         self.cluster.nodes = nodes;

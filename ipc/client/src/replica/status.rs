@@ -26,8 +26,8 @@ pub struct Status {
     pub retrying: Option<Error>,
     /// Why it has stopped. It has then left the group for good, and its updates fail with this error.
     pub failure: Option<Error>,
-    /// Counts the changes of the state and of the fields above, except `failure`. A read advances the position in `version`, but does not
-    /// count.
+    /// Counts the changes of the state and of the fields above, except `failure`. A read advances the position in
+    /// `version`, but does not count.
     pub(super) changes: u64,
 }
 

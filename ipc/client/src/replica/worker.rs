@@ -69,7 +69,8 @@ impl<S: StateMachine> Worker<S> {
     }
 
     fn run(mut self) {
-        // The protocol reports a panic of the state or the loss handler. Any other comes from a waker or from this crate.
+        // The protocol reports a panic of the state or the loss handler. Any other comes from a waker or from this
+        // crate.
         let served = catch_unwind(AssertUnwindSafe(|| self.serve()));
         let error = served.unwrap_or(Error::Stopped("its thread has panicked"));
         // Leave the group before reporting the error, because a caller that sees it may join again at once.

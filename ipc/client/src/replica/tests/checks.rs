@@ -1,7 +1,7 @@
 //! What must hold after every step of the simulated group, as its applications see it.
 //!
-//! Replicas agree. An acknowledged update survives, and later ones have greater stamps, unless a loss was reported and a
-//! new history has begun.
+//! Replicas agree. An acknowledged update survives, and later ones have greater stamps, unless a loss was reported and
+//! a new history has begun.
 
 use std::collections::BTreeSet;
 

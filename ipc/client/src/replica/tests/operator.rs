@@ -103,8 +103,8 @@ impl World {
         }
     }
 
-    /// Adds a node, or removes one if more than `least` are listed. With `may_leave_running`, the removed node sometimes
-    /// goes on with its old file.
+    /// Adds a node, or removes one if more than `least` are listed. With `may_leave_running`, the removed node
+    /// sometimes goes on with its old file.
     pub fn change_one_node(&mut self, least: usize, may_leave_running: bool) {
         let (listed, unlisted): (Vec<u32>, Vec<u32>) =
             (0..NODES_MAX as u32).partition(|node| self.nodelists.latest.contains(node));
