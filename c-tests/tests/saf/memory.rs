@@ -20,4 +20,8 @@ fn case_r07_a_large_checkpoint_ends_no_daemon() {
     assert!(small.is_running(), "{}", small.log());
     small.wait_for_log("Not enough memory for the SA Forum replica");
     lab.wait_for_ring(&[1, 2, 3]);
+    lab.wait_until("another node's status names the withdrawal", || {
+        let shown = lab.node(1).program(stage::usr().join("bin/evensong")).arg("status").run();
+        shown.code() == Some(3) && shown.stdout.contains("The SA Forum services are off")
+    });
 }

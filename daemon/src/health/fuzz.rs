@@ -46,6 +46,7 @@ fn summary_of(bytes: &[u8]) -> Summary {
         // Nothing guarantees that a peer sorts the ids, or names each only once.
         peers: (0..8).rev().filter(|bit| peers >> bit & 1 != 0).chain((link > 200).then_some(2)).collect(),
         detail: char::from(link).to_string(),
+        advice: char::from(peers).to_string(),
         figure: u64::MAX >> (figure % 64),
     };
     Summary { ring: RING, findings: bytes.as_chunks().0.iter().map(finding).collect(), ..Summary::default() }.bounded()

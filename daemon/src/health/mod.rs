@@ -356,6 +356,9 @@ impl Health {
         findings.extend(self.clients.findings(server, block, node.id(), now));
         findings.extend(self.loss.finding(&node.stats(), now));
         findings.extend(report.membership.iter().chain(&report.exclusion).filter_map(finding_of));
+        let refusal =
+            |it: &Diagnosis| Finding { advice: it.advice.to_owned(), ..Finding::new(Kind::Service, &it.what) };
+        findings.extend(report.services.iter().map(refusal));
         for Standing { node, stalled, .. } in node.standings().into_iter().filter(|it| it.stalls >= STALLS_REPORTED) {
             let finding =
                 Finding { peers: vec![node.0], figure: stalled.as_millis(), ..Finding::new(Kind::Stalling, "") };

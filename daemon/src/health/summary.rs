@@ -86,6 +86,8 @@ pub enum Kind {
     NoSentinel,
     /// One of the daemon's own operations fails.
     DaemonError,
+    /// A service refuses or drops work.
+    Service,
     BlockedGroup,
     ClientBlocked,
     ClientBehind,
@@ -125,6 +127,9 @@ pub struct Finding {
     /// An error or a name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub detail: String,
+    /// The remedy, for a kind whose causes need different ones.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub advice: String,
     /// A measurement, whose unit depends on the kind. With several peers, it is the worst of their values.
     pub figure: u64,
 }
@@ -189,7 +194,7 @@ impl Summary {
             .retain(|finding| remaining.checked_sub(finding.peers.len()).map(|rest| remaining = rest).is_some());
         self.settings =
             self.settings.into_iter().filter(|(name, _)| name.len() <= TEXT_MAX).take(SETTINGS_MAX).collect();
-        let details = self.findings.iter_mut().map(|finding| &mut finding.detail);
+        let details = self.findings.iter_mut().flat_map(|finding| [&mut finding.detail, &mut finding.advice]);
         let error = self.reload.iter_mut().flat_map(|reload| reload.error.iter_mut().chain(&mut reload.not_applied));
         for text in details.chain(error).chain(self.settings.values_mut()).chain([&mut self.version]) {
             text.truncate(text.char_indices().nth(TEXT_MAX).map_or(text.len(), |(at, _)| at));

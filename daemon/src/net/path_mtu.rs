@@ -18,7 +18,7 @@ pub fn path_mtu_to(address: IpAddr) -> Option<u32> {
 pub fn route_mtu(from: SocketAddr, to: SocketAddr) -> Option<u32> {
     let (level, name) =
         if to.is_ipv4() { (libc::IPPROTO_IP, libc::IP_MTU) } else { (libc::IPPROTO_IPV6, libc::IPV6_MTU) };
-    let ask = |socket: UdpSocket| socket.connect(to).and_then(|()| Ok(option(&socket, level, name)?));
+    let ask = |socket: UdpSocket| socket.connect(to).and_then(|()| option(&socket, level, name));
     let mtu = UdpSocket::bind(from).and_then(ask).inspect_err(|error| {
         // Any other error means that the address or the route is missing, which the link's state shows.
         if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM | libc::ENOBUFS)) {

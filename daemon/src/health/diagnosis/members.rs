@@ -45,15 +45,16 @@ fn own_findings<'a>(cluster: &'a Cluster<'_>) -> impl Iterator<Item = Problem> +
     // A host that runs as the wrong node lacks that node's addresses, so its local link faults are only a symptom.
     let is_cause =
         |(node, it): &(u32, &Finding)| it.peers.is_empty() && !(it.kind == Kind::LocalLink && misnamed.contains(node));
-    for (node, Finding { kind, link, detail, figure, .. }) in cluster.findings().filter(is_cause) {
-        let (nodes, worst) = groups.entry((*kind, *link, detail)).or_default();
+    for (node, Finding { kind, link, detail, advice, figure, .. }) in cluster.findings().filter(is_cause) {
+        let (nodes, worst) = groups.entry((*kind, *link, detail, advice)).or_default();
         nodes.push(node);
         *worst = (*worst).max(*figure);
     }
-    groups.into_iter().filter_map(|((kind, link, detail), (nodes, figure))| {
-        let finding = Finding { kind, link, detail: detail.clone(), figure, peers: Vec::new() };
+    groups.into_iter().filter_map(|((kind, link, detail, advice), (nodes, figure))| {
+        let finding = Finding { link, figure, ..Finding::new(kind, detail) };
         let (what, advice) = match kind {
             Kind::LocalLink => local_link(cluster, &nodes, &finding),
+            Kind::Service => (format!("On {}: {detail}", cluster.layout.names(&nodes)), advice.clone()),
             _ => describe(cluster.layout, &nodes, &finding)?,
         };
         Some(Problem { link, ..Problem::new(kind, &nodes, what, advice) })
