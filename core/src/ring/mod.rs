@@ -298,7 +298,8 @@ impl<M> Ring<M> {
             if let Some(suspicion) = self.detector.poll(due) {
                 self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call));
             } else if self.sender.expire(due) {
-                let (activity, pace) = (self.activity(), |successor| self.membership.pace(successor, now));
+                let (activity, pace) =
+                    (self.activity(), |successor, since| self.membership.pace(successor, since, now));
                 if self.sender.on_timer(pace, activity, &self.env, outputs) && self.is_operational() {
                     let ring = self.membership.view().ring;
                     self.hold.repeat_cancel(self.outbox.has_sendable(), ring, &self.env, outputs);

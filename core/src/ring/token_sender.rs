@@ -65,6 +65,8 @@ pub struct TokenSender {
     token_seq: Seq,
     /// When that token arrived.
     arrived: Option<Instant>,
+    /// When the token before it arrived.
+    arrived_before: Instant,
     /// The smoothed rotation time; zero if unknown.
     rotation: Span,
     /// The durations of the last loaded rotations, newest last; zero for those that loss or a hold prolonged.
@@ -102,7 +104,8 @@ impl TokenSender {
     pub fn on_token(&mut self, token_seq: Seq, idle: bool, now: Instant) -> Option<Span> {
         self.token_seq = token_seq;
         self.limit.on_rotation(self.copies, idle);
-        let took = now.since(self.arrived.replace(now)?);
+        self.arrived_before = self.arrived.replace(now)?;
+        let took = now.since(self.arrived_before);
         if !idle {
             self.rotation = smoothed(self.rotation, took);
         }
@@ -134,18 +137,19 @@ impl TokenSender {
         self.transmit(activity, env, outputs);
     }
 
-    /// Handles the expiry of the timer, and returns whether it has retransmitted the token. `pace` takes the successor.
+    /// Handles the expiry of the timer, and returns whether it has retransmitted the token. `pace` takes the successor,
+    /// and the time from which a measurement counts: a whole rotation since then has shown the path's present speed.
     ///
     /// A copy that leaves before the token can be back only lengthens the queues of a slow path. The round trip is often
     /// measured after the timer was set, so it is checked here.
     pub fn on_timer(
         &mut self,
-        pace: impl FnOnce(NodeId) -> Pace,
+        pace: impl FnOnce(NodeId, Instant) -> Pace,
         activity: Activity,
         env: &Env,
         outputs: &mut Outputs,
     ) -> bool {
-        self.pace = self.last.as_ref().map(|(to, _)| pace(*to)).unwrap_or_default();
+        self.pace = self.last.as_ref().map(|(to, _)| pace(*to, self.arrived_before)).unwrap_or_default();
         let earliest = self.sent.after(self.pace.round_trip.min(longest_wait(env)));
         if env.now < earliest {
             self.timer.set(earliest);

@@ -24,10 +24,11 @@ impl Membership {
         self.monitor.leases.suspends_quorum()
     }
 
-    /// What the statuses show about the path of a token that this node sends to `successor`.
-    pub fn pace(&self, successor: NodeId, now: Instant) -> Pace {
+    /// What the statuses show about the path of a token that this node sends to `successor`. A round trip
+    /// counts if it was measured after `since`.
+    pub fn pace(&self, successor: NodeId, since: Instant, now: Instant) -> Pace {
         let round_trips =
-            self.monitor.leases.active().map(|(node, _)| self.peers[node].contact.current_round_trip(now));
+            self.monitor.leases.active().map(|(node, _)| self.peers[node].contact.current_round_trip(since, now));
         Pace { backoff: self.peers[successor].contact.backoff, round_trip: round_trips.max().unwrap_or_default() }
     }
 

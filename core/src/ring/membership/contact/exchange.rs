@@ -90,11 +90,11 @@ impl Contact {
         self.spacing
     }
 
-    /// The round trip while the statuses keep confirming it, and otherwise zero.
-    pub fn current_round_trip(&self, now: Instant) -> Span {
+    /// The round trip if it was measured after `since` and statuses keep arriving, and otherwise zero.
+    pub fn current_round_trip(&self, since: Instant, now: Instant) -> Span {
         let round_trip = self.round_trip.latest().min(self.spacing);
         let is_recent = self.heard.is_some_and(|heard| now.since(heard) <= round_trip * 3);
-        if is_recent {
+        if is_recent && self.replied + self.round_trip.latest() >= since {
             round_trip
         } else {
             Span::ZERO

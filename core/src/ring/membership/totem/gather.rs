@@ -130,7 +130,11 @@ impl Membership {
     /// `Env::gather_timeout`, every join is broadcast.
     pub(in crate::ring) fn send_join(&mut self, call: &mut Call<'_>) {
         let env @ &Env { me, .. } = call.env;
-        let round_trips = self.round.proposed().into_iter().map(|node| self.pace(node, env.now).round_trip);
+        let round_trips = self
+            .round
+            .proposed()
+            .into_iter()
+            .map(|node| self.peers[node].contact.current_round_trip(Instant(0), env.now));
         let round_trip = round_trips.max().unwrap_or_default();
         let Some((proc, failed)) =
             self.round.take_join(round_trip, env).filter(|_| env.has_peers).map(Lists::into_parts)
