@@ -94,7 +94,7 @@ pub(super) struct Heartbeat {
     failing: bool,
     /// Whether the link gets repeated pings that measure its quality.
     watched: bool,
-    /// Whether the peer has no other good link.
+    /// Whether the peer has no other good link that answers promptly.
     is_last: bool,
     /// Whether `ration` applies, which it does only to such a link.
     is_rationed: bool,
@@ -122,7 +122,7 @@ impl Heartbeat {
     }
 
     /// Starts or stops the repeated pings that measure the link's quality, and sets the throttle for all extra pings.
-    /// `is_last` is true if the peer has no other good link.
+    /// `is_last` is true if the peer has no other good link that answers promptly.
     pub fn watch(&mut self, watched: bool, is_last: bool, throttle: PingThrottle, now: Instant) {
         (self.watched, self.is_last, self.throttle) = (watched, is_last, throttle);
         self.is_rationed = self.ration.applies(self.up, now) && is_last;
@@ -180,7 +180,8 @@ impl Heartbeat {
 
     pub fn next_ping(&self, settings: &LinkSettings) -> Instant {
         let Some(last) = self.last_ping else { return Instant(0) };
-        let mut interval = match self.early_ping {
+        // An open ping already tests a link that is up, so an early one would only add to a queue.
+        let mut interval = match self.early_ping && !(self.up && self.waiting.is_some()) {
             true => self.throttled_until.since(last).min(settings.ping_interval),
             false => settings.ping_interval,
         };

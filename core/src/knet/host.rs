@@ -142,6 +142,8 @@ impl Host {
         let mut usable = self.links.iter().filter(|link| link.is_usable(&local.settings)).peekable();
         let unreachable = usable.peek().is_none();
         let good = LinkSet::of(usable.filter(|link| !link.is_suspect() && !link.quality.is_impaired()));
+        // A good link with a queue is no refuge for the data, and may share its bottleneck with the other links.
+        let clear = LinkSet::of(self.links.iter().filter(|link| good.has(link) && !link.quality.is_slow()));
         for link in &mut self.links {
             if good.len() == 0 {
                 link.heartbeat.mark_needed();
@@ -150,7 +152,7 @@ impl Host {
             // distinguish a lossy link from a long queue before the grace period ends.
             let in_grace = unreachable && self.chosen.has(link);
             let is_watched = in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled());
-            link.heartbeat.watch(is_watched, good.len() == u32::from(good.has(link)), local.throttle, now);
+            link.heartbeat.watch(is_watched, clear.len() == u32::from(clear.has(link)), local.throttle, now);
         }
         let seq = if self.sent_data { local.seq } else { 0 };
         self.links.iter_mut().for_each(|link| link.advance(seq, local, now));

@@ -74,6 +74,11 @@ impl Quality {
         self.probation_left > 0
     }
 
+    /// Whether the latest pong was slow.
+    pub fn is_slow(&self) -> bool {
+        self.slow.is_some()
+    }
+
     /// Whether frequent pings are needed, either to confirm that the link is impaired or to detect its recovery.
     pub fn is_unsettled(&self) -> bool {
         self.is_impaired() || self.slow.is_some_and(|slow| slow.lasted >= SLOW_WATCHED) || self.lost != 0

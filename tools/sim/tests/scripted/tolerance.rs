@@ -44,6 +44,13 @@ fn a_node_stays_behind_a_limit_on_the_packet_rate_although_messages_are_sent() {
     assert_eq!(outcomes(THREE, 30, "limit 2 to 6 packets/s")[0], RUNS);
 }
 
+/// Extra pings help to choose among links, but these links share one bottleneck.
+#[test]
+fn a_node_stays_behind_a_narrow_path_with_several_links() {
+    assert_eq!(outcomes("nodes 3\nlinks 2", 3, "limit 2 to 64 kbit/s"), [RUNS; 2]);
+    assert_eq!(outcomes("nodes 3\nlinks 3", 3, "limit 2 to 96 kbit/s"), [RUNS; 2]);
+}
+
 /// Pings alone take half of this rate.
 #[test]
 fn two_nodes_stay_together_with_six_packets_per_second() {
