@@ -422,9 +422,9 @@ impl Monitor {
         Record {
             is_guest: scene.is_guest(node),
             // A member is silent only if it has missed a request, because during short stalls a large ring polls only
-            // the suspects. An answer at the last moment does not undo a long silence in this stall.
+            // the suspects.
             is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now)
-                || member.responses.waited(now) >= terms.lease() / 2,
+                || self.reports().any(|(_, by, accused)| accused == node && self.shares_side(by, terms, now)),
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             waits_for_many: self.suspects == 0 && member.flags & flag::WAITING_FOR_MANY != 0,
             is_spare: self.can_spare(&[node], scene),
@@ -435,6 +435,14 @@ impl Monitor {
             is_joining: self.is_joining(member),
             juniority: member.since.since(earliest_since).0 / SAME_AGE.0,
         }
+    }
+
+    /// Whether `accuser` was on this node's side of a split that has ended too late for it: it has rejected several
+    /// members, and each of them has kept this node waiting for long too. The silence of a single member says nothing
+    /// about a conflict once it has ended, because the other members may not have noticed it.
+    fn shares_side(&self, accuser: &Member, terms: Terms, now: Instant) -> bool {
+        let mut accused = self.leases.all().filter(|(node, _)| accuser.rejects.contains(node));
+        accuser.rejects.len() > 1 && accused.all(|(_, it)| it.responses.waited(now) >= terms.lease() / 2)
     }
 
     fn is_joining(&self, member: &Member) -> bool {

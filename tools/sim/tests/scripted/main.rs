@@ -1,6 +1,7 @@
 //! Simulator tests with scripted faults. They form one test binary, so that their shared code is compiled once.
 
 mod classic;
+mod conflicts;
 mod congestion;
 mod deliveries;
 mod failover;
