@@ -120,7 +120,11 @@ pub(crate) fn arbiter_wait(run: &Run<'_>, node: usize, overlap: &Period) -> Dura
 /// Scenario: `guest-restarts-in-the-commit`.
 pub(crate) fn is_interrupted_ring(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
     let Some(next) = run.view_after(witness, time).filter(|view| view.members.contains(node)) else { return false };
-    let missed_a_ring = |member: usize| run.view_before(member, next).filter(|it| it.ring + RING_STEP < next.ring);
+    let missed_a_ring = |member: usize| {
+        let last = run.view_before(member, next).filter(|it| it.ring + RING_STEP < next.ring)?;
+        // A ring is notified again when it loses quorum, which can be long after the fault.
+        run.record(member).views.iter().find(|it| (it.ring, it.members) == (last.ring, last.members))
+    };
     let Some(before) = missed_a_ring(witness).or(missed_a_ring(node)) else { return false };
     let previous = run.record(witness).departures.iter().rfind(|(at, left)| *left == node && *at < time);
     let since = run.with_lead(&(time..time)).start.max(before.at).max(previous.map_or(Duration::ZERO, |it| it.0));

@@ -196,10 +196,14 @@ impl<'a> Run<'a> {
             let record = self.record(witness);
             for (at, _) in record.departures.iter().filter(|(_, left)| *left == node) {
                 // A witness that was itself removed, and merges without forming a ring of its own, also reports the
-                // others as left and joined.
+                // others as left and joined. It was removed if they had quorum without it, or if its timeout expired.
+                let pauses = self.conditions.spans(Duration::ZERO..*at, |state| state.is_frozen(witness));
+                let has_timed_out = pauses.last().is_some_and(|pause| {
+                    length(pause) >= self.cluster.failure() && pause.end >= self.with_lead(&(*at..*at)).start
+                });
+                let lacks_witness = |it: &View| (it.quorate || has_timed_out) && !it.members.contains(witness);
                 let is_own_return = |view: &&View| {
-                    view.members.contains(node)
-                        && self.view_before(node, view).is_some_and(|it| it.quorate && !it.members.contains(witness))
+                    view.members.contains(node) && self.view_before(node, view).is_some_and(lacks_witness)
                 };
                 let next = self.view_after(witness, *at).filter(|view| !is_own_return(view));
                 let last_seen = record.deliveries.iter().rfind(|(time, from)| *from == node && time < at);

@@ -83,6 +83,11 @@ fn an_interrupted_ring_may_separate_two_members_once() {
     let start = Story::named("guest-restarts-in-the-commit").ring(0.1, &[1, 2], true);
     let once = rejoin(start.clone(), 2.5, 1);
     assert_eq!(once.violated(), []);
+    let mut repeated = start.clone();
+    for record in &mut repeated.history.records[..2] {
+        record.views.push(crate::View { at: time(2.4), ..*record.views.last().expect("a view") });
+    }
+    assert_eq!(rejoin(repeated, 2.5, 1).violated(), []);
     assert_eq!([rejoin(once, 3.0, 1).violated(), rejoin(start, 2.5, 0).violated()], [[GroupsStayTogether]; 2]);
 }
 
