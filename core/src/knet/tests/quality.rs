@@ -356,8 +356,8 @@ fn pings_per_second(peers: u8, silent: bool) -> usize {
 
 #[test]
 fn extra_pings_are_throttled_when_there_are_many_peers() {
-    // With up to 16 peers, each silent peer gets a ping every 50 ms.
-    assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [20, 320]);
+    // With up to 16 peers, each silent peer gets a ping every 50 ms, from a quarter of the ping timeout on.
+    assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [11, 176]);
     // With 63 silent peers, each gets only one or two pings per second.
     assert!((63..=126).contains(&pings_per_second(63, true)));
     // A late token triggers pings to help choose among links. With only one link, they would just add load.
