@@ -134,11 +134,11 @@ pub struct Record {
 pub type Conflicts = BTreeSet<(NodeId, NodeId)>;
 
 /// The parties that lose at once, each with its opponent: nodes that are only being admitted (guests), and members that
-/// this node also finds silent or stalling. If both parties have such evidence against them, the order of the fields in
-/// `Record` decides; with equal evidence, neither loses at once. A conflict with a stalling node arises because the
+/// this node also finds silent or stalling. With equal evidence, neither loses at once. A guest and a silent member are
+/// equal, because the member's own timeout may be about to expire, and the ring may then need the guest. A conflict with a stalling node arises because the
 /// members charge its stalls slightly differently, so that one of them rejects it before the others do.
 pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
-    let evidence = |node: &NodeId| (records[node].is_guest, records[node].is_silent, records[node].is_convicted);
+    let evidence = |node: &NodeId| (records[node].is_guest || records[node].is_silent, records[node].is_convicted);
     let both_ways = pairs.iter().flat_map(|&(by, node)| [(node, by), (by, node)]);
     both_ways.filter(|(node, other)| evidence(node) > evidence(other)).collect()
 }
@@ -188,11 +188,12 @@ mod tests {
     }
 
     #[test]
-    fn a_guest_loses_at_once_even_against_a_silent_member_that_it_has_rejected() {
+    fn a_guest_loses_against_a_silent_member_that_it_has_rejected_but_not_at_once() {
         let (host, guest) = (NodeId(1), NodeId(2));
         let silent = Record { is_silent: true, ..Record::default() };
         let records = [(host, silent), (guest, Record { is_guest: true, ..Record::default() })].into();
-        assert_eq!(evident_losers(&[(guest, host)].into(), &records), [(guest, host)]);
+        let pairs = [(guest, host)].into();
+        assert_eq!((evident_losers(&pairs, &records), losers(&pairs, &records)), (vec![], vec![(guest, host)]));
     }
 
     #[test]
