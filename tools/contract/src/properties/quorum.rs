@@ -74,7 +74,9 @@ fn overlap(run: &Run<'_>, winner: usize, ring: &View, loser: usize) -> Option<Pe
     let stale = run.view_at(loser, ring.at).filter(|view| conflicts(view))?;
     let has_won = |view: &View| view.ring > stale.ring && !view.members.contains(winner);
     let ended = run.record(loser).views.iter().find(|view| view.at > ring.at && (!conflicts(view) || has_won(view)));
-    let winner_lost_quorum = run.record(winner).views.iter().find(|view| view.at > ring.at && !view.quorate);
+    // A daemon that resumes can report a ring and the loss of its quorum at the same instant.
+    let winner_lost_quorum =
+        run.record(winner).views.iter().skip_while(|view| *view != ring).find(|view| !view.quorate);
     let end = ended.into_iter().chain(winner_lost_quorum).map(|view| view.at).min().unwrap_or(Duration::MAX);
     Some(ring.at..end.min(run.conditions.daemon_end_time(loser, ring.at)))
 }
