@@ -29,7 +29,7 @@ const INFALLIBLE: &str =
 /// Without these calls the daemon cannot wait for work, allocate or encrypt. It must then exit with the cause.
 const ESSENTIAL: [&str; 7] = ["epoll_pwait2", "epoll_pwait", "epoll_wait", "getrandom", "mmap", "mprotect", "mremap"];
 /// The failure of these calls may cost nothing, and so may go unreported.
-const OPTIONAL: [(&str, &str); 12] = [
+const OPTIONAL: [(&str, &str); 14] = [
     ("mremap", "the allocator copies instead"),
     ("madvise", "it only returns memory early"),
     ("prctl", "it only names a thread"),
@@ -39,6 +39,8 @@ const OPTIONAL: [(&str, &str); 12] = [
     ("getrusage", "it only decides whether a busy loop pauses"),
     ("lseek", "it only estimates the size of a file before it is read"),
     ("newfstatat", "it only estimates a size, or checks whether the time zone has changed"),
+    ("getsockname", "a reload lists the host's addresses, and fails if it needs them to identify the node"),
+    ("recvmsg", "it belongs to the same listing"),
     ("statfs", "it only probes the state directory, and the next probe replaces the result"),
     ("getdents64", "it only finds old dumps, which the next dump removes"),
     ("unlink", "it only removes old dumps"),
