@@ -169,10 +169,14 @@ impl Scene {
         let (mut tracer, pid) = (self.trace(file.path(), &options), self.node().pid());
         let living = self.group.living();
         self.group.talk(&living, 2, 100);
-        self.group.add(self.lab.node(1));
+        let newcomer = self.group.add(self.lab.node(1));
         let mut commands =
             vec![self.command("sbin/corosync-cfgtool", &["-R"]), self.command("bin/corosync-blackbox", &[])];
         std::thread::sleep(FAULT - Duration::from_secs(1));
+        // A member that is refused tries again every millisecond, and that work must not be taken for a spin.
+        if self.group.stream(newcomer).own == (0, 0) {
+            self.group.kill(newcomer);
+        }
         commands.push(self.command("bin/evensong", &["status", "--json"]));
         let used = || cpu_seconds(pid) + cpu_seconds(tracer.pid());
         let (start, before) = (Instant::now(), used());
