@@ -16,7 +16,7 @@ use evensong_contract::{Packet, Passage};
 
 use super::node::Node;
 use super::place::{self, Place};
-use super::switch::{self, Port, Switch};
+use super::switch::{self, PacketSocket, PathLosses, Port, Switch};
 use super::{config, Lab, Link};
 use crate::process::Program;
 
@@ -37,12 +37,15 @@ pub(super) struct Network {
     mtu: u32,
     links: Mutex<BTreeSet<u8>>,
     cuts: Mutex<BTreeSet<Cut>>,
+    /// The losses of `Lab::set_path_losses`, for a switch that has replaced the bridges.
+    losses: PathLosses,
 }
 
 impl Network {
     pub(super) fn new(nodes: &[Node], mtu: u32) -> Result<Network, String> {
         let place = Arc::new(Place::new("wires", place::enter_network)?);
-        let network = Network { place, mtu, links: Mutex::new([0].into()), cuts: Mutex::default() };
+        let network =
+            Network { place, mtu, links: Mutex::new([0].into()), cuts: Mutex::default(), losses: Arc::default() };
         network.connect(nodes, 0)?;
         // Load the rules after the ports exist, because rules that are loaded earlier never match.
         network.nft(CUTS)?;
@@ -192,6 +195,8 @@ impl Lab {
     /// Replaces all per-path packet loss in one step. Each entry is a sender, a receiver, a link, and the percentage
     /// of packets lost in that direction. Call `disable_gso` first.
     pub fn set_path_losses(&self, losses: &[(usize, usize, u8, u8)]) {
+        *self.network.losses.lock().expect("the mutex must not be poisoned") =
+            losses.iter().map(|&(from, to, link, percent)| ((from, to, link), percent)).collect();
         let mut text = "flush chain bridge lab paths\n".to_owned();
         for (from, to, link, percent) in losses {
             let path = format!("ether saddr {} oifname {}", mac(*from, *link), port(*to, *link));
@@ -203,23 +208,27 @@ impl Lab {
 
     /// Replaces the bridges of the configured links with a switch that asks `route` about each packet. `cut` and
     /// `split` then have no effect; use `set_path_losses` instead.
+    ///
+    /// `route` gets the time at which the packet was sent, and these times never decrease. Unless `disable_gso` is
+    /// called, a packet can be a GSO batch. Its size is then that of all its packets, each with its headers.
     pub fn insert_switch(&self, route: impl FnMut(Packet, Instant) -> Option<Passage> + Send + 'static) -> Switch {
+        if !switch::passes_batches() {
+            self.disable_gso();
+        }
         let (mut ports, mut text) = (Vec::new(), String::new());
         for link in self.network.links() {
             for node in 1..=self.nodes.len() {
-                let [tap, bridge] = ["tap", "cable"].map(|kind| format!("{kind}{node}_{link}"));
-                text += &format!(
-                    "link add name {bridge} up type bridge mcast_snooping 0\nlink set {} master {bridge}\n\
-                     link set {tap} master {bridge} up\n",
-                    port(node, link)
-                );
-                let tap =
-                    self.network.place.run(move || switch::open_tap(&tap)).expect("/dev/net/tun must be available");
-                ports.push(Port { node, link, address: ethernet_address(node, link), tap });
+                let _written = writeln!(text, "link set {} nomaster", port(node, link));
+                ports.push((node, link));
             }
         }
         self.network.ip(&text).unwrap_or_else(|why| panic!("{why}"));
-        Switch::start(ports, route)
+        let open = |(node, link)| {
+            let socket = self.network.place.run(move || PacketSocket::open(&port(node, link)));
+            let socket = socket.unwrap_or_else(|e| panic!("no packet socket on {}: {e}", port(node, link)));
+            Port { node, link, address: ethernet_address(node, link), socket }
+        };
+        Switch::start(ports.into_iter().map(open).collect(), self.network.losses.clone(), route)
     }
 
     /// Makes a node silently lose incoming IP packets above this size, as behind a tunnel that sends no ICMP. Call
