@@ -21,6 +21,9 @@ pub const SPEC: Spec = Spec {
     measure,
 };
 
+/// The token timeout of both daemons if none is configured.
+const DEFAULT_TOKEN_MS: u32 = 3000;
+
 /// A crypto setting and its goals.
 pub struct Suite {
     name: &'static str,
@@ -59,14 +62,24 @@ impl Suite {
     }
 
     pub fn config(&self, base: Config) -> Config {
-        base.token(3000).knet().crypto(self.cipher, self.hash)
+        base.token(DEFAULT_TOKEN_MS).knet().crypto(self.cipher, self.hash)
+    }
+
+    /// As `config`, but with knet's default ping timers.
+    pub fn with_default_timers(&self) -> Config {
+        Config::default().token(DEFAULT_TOKEN_MS).transport("knet").crypto(self.cipher, self.hash)
     }
 
     /// Whether node 1 has discovered the path MTU to every peer.
     pub fn knows_mtu(&self, lab: &Lab) -> bool {
-        let stats = lab.node(1).tool("corosync-cmapctl -m stats");
-        (2..=lab.nodes().len())
-            .all(|peer| stats.contains(&format!(".node{peer}.link0.mtu (u32) = {}\n", self.data_mtu)))
+        self.knows_mtu_on(lab, 1)
+    }
+
+    /// The same for any node.
+    pub fn knows_mtu_on(&self, lab: &Lab, node: usize) -> bool {
+        let stats = lab.node(node).tool("corosync-cmapctl -m stats");
+        let mut peers = (1..=lab.nodes().len()).filter(|peer| *peer != node);
+        peers.all(|peer| stats.contains(&format!(".node{peer}.link0.mtu (u32) = {}\n", self.data_mtu)))
     }
 
     pub fn wait_for_mtu(&self, lab: &Lab) {

@@ -12,6 +12,7 @@ mod client;
 mod cluster;
 mod compile;
 mod copy;
+mod everyday;
 mod evs;
 mod failover;
 mod interrupt;
@@ -71,13 +72,15 @@ struct Cli {
     /// Run only these sections
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Section>,
-    /// In setups, evs, zc, copy, chat, scale and failover, run only the cases whose name contains this; can be repeated
+    /// In setups, everyday, evs, zc, copy, chat, scale and failover, run only cases with this in their name; repeatable
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["publish", "update"])]
     case: Vec<String>,
     /// In failover, let a healthy node flood links of 20 Mbit/s, so that the faulty one relays
     #[arg(long, conflicts_with_all = ["publish", "update"])]
     bulk: bool,
-    /// Also measure this build in setups, evs and zc: the target/stage of another checkout
+    #[command(flatten)]
+    variation: everyday::Variation,
+    /// Also measure this build in setups, everyday, evs and zc: the target/stage of another checkout
     #[arg(long, value_name = "DIR")]
     baseline: Option<PathBuf>,
     /// A smoke test with few cases and very short runs: about 90 seconds
@@ -299,6 +302,7 @@ fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &m
         realtime,
         namespaces: evensong_lab::lab::Lab::build(1, 1500).map(drop),
         bulk: cli.bulk,
+        variation: cli.variation,
         cases: cli.case.clone(),
         daemons: Default::default(),
         groups: Default::default(),

@@ -86,6 +86,9 @@ pub struct Row {
     /// The samples of the `--baseline` build.
     #[serde(default, skip_serializing_if = "Samples::is_empty")]
     pub baseline: Samples,
+    /// The best result that the network allows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<f64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plot: Option<Position>,
     /// Whether the row appears only in the plot, and not in tables.
@@ -183,6 +186,7 @@ impl Row {
             met: None,
             disturbed: 0,
             baseline: Samples::default(),
+            limit: None,
             plot: None,
             plot_only: false,
             reference_optional: false,

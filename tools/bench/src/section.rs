@@ -13,6 +13,8 @@ use crate::session::Session;
 pub enum Section {
     /// one sender: the usual deployment, 1 Gbit/s, and best cases
     Setups,
+    /// transfers, serial writers and light senders on links with delay (not part of a run without options)
+    Everyday,
     /// evsbench of 2005 on four nodes, and each evs API on one
     Evs,
     /// cpg zero-copy buffers
@@ -59,6 +61,7 @@ impl Section {
     pub fn spec(self) -> &'static Spec {
         match self {
             Section::Setups => &crate::setups::SPEC,
+            Section::Everyday => &crate::everyday::SPEC,
             Section::Evs => &crate::evs::SPEC,
             Section::Zc => &crate::zc::SPEC,
             Section::Copy => &crate::copy::SPEC,
@@ -89,6 +92,7 @@ impl Section {
         match self {
             Setups | Evs | Zc | Copy | Chat | Resources | Lat | Libqb | Network | Knet => true,
             Section::Crate | Section::Shaped | Scale | Failover => level >= Level::Publish,
+            Section::Everyday => level != Level::Default,
             Cpg => level != Level::Publish,
             _ => matches!(level, Level::Quick | Level::Full),
         }

@@ -2,6 +2,7 @@
 //! corosync alternately.
 
 use crate::client;
+use crate::everyday::Variation;
 use crate::interrupt::Interrupt;
 use crate::others::{self, Watch};
 use crate::plan::{Goal, Test};
@@ -33,6 +34,8 @@ pub struct Session {
     pub namespaces: Result<(), String>,
     /// Whether a healthy node floods the links in the `failover` section (`--bulk`).
     pub bulk: bool,
+    /// The options that vary the cases of the `everyday` section.
+    pub variation: Variation,
     /// The filter of `--case`.
     pub cases: Vec<String>,
     /// The daemons that have run so far.
@@ -103,10 +106,15 @@ impl Session {
         format!("run{}", self.groups.replace(self.groups.get() + 1))
     }
 
+    /// Whether `--case` admits this name.
+    pub fn selects(&self, name: &str) -> bool {
+        self.cases.is_empty() || self.cases.iter().any(|part| name.contains(part))
+    }
+
     /// Announces a case. Returns false instead if `--case` excludes it, or if it has several nodes and network
     /// namespaces are unavailable.
     pub fn begin_case(&self, name: &str, nodes: usize, report: &mut Report) -> bool {
-        if !self.cases.is_empty() && !self.cases.iter().any(|part| name.contains(part)) {
+        if !self.selects(name) {
             return false;
         }
         if let (2.., Err(why)) = (nodes, &self.namespaces) {

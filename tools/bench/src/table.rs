@@ -9,6 +9,9 @@ use crate::section::Section;
 /// A summary line says whether the goal is met only if its row has at least this many runs.
 const VERDICT_RUNS: usize = 5;
 
+/// The heading of the column for [`Row::limit`].
+pub const LIMIT: &str = "network's limit";
+
 /// The display form of a row or reference name. The names identify rows in saved reports, so they cannot change.
 pub fn label(name: &str) -> String {
     const TERMS: [(&str, &str); 9] = [
@@ -36,6 +39,9 @@ pub fn summary(row: &Row) -> String {
     }
     if let Some(ratio) = row.ours.ratio_to(&row.baseline) {
         text += &format!("; baseline {}, ratio {}", value_with_range(&row.baseline, &row.unit), short(ratio));
+    }
+    if row.limit.is_some() {
+        text += &format!("; limit {}", limit(row));
     }
     // With fewer runs, the comparison with the goal would be unreliable.
     if !row.goal.is_empty() && row.ours.values.len() >= VERDICT_RUNS {
@@ -92,19 +98,21 @@ fn table(rows: &[&Row], reference: &str) -> String {
     let compared = !reference.is_empty();
     let baseline = rows.iter().any(|row| !row.baseline.is_empty());
     let goals = rows.iter().any(|row| !row.goal.is_empty());
-    let shown = [true, true, compared, compared, baseline, baseline, goals, goals];
-    let line = |cells: [&str; 8]| {
+    let limits = rows.iter().any(|row| row.limit.is_some());
+    let shown = [true, true, compared, compared, limits, baseline, baseline, goals, goals];
+    let line = |cells: [&str; 9]| {
         let cells = cells.into_iter().zip(shown).filter_map(|(cell, shown)| shown.then_some(cell));
         format!("| {} |\n", Vec::from_iter(cells).join(" | "))
     };
-    let header = line(["", "evensong", reference, "ratio", "baseline", "over baseline", "goal", "met"]);
-    let mut text = format!("\n{header}{}", line(["---"; 8]));
+    let header = line(["", "evensong", reference, "ratio", LIMIT, "baseline", "over baseline", "goal", "met"]);
+    let mut text = format!("\n{header}{}", line(["---"; 9]));
     for row in rows {
         text += &line([
             &(label(&row.name) + if row.disturbed > 0 { "\\*" } else { "" }),
             &value_with_range(&row.ours, &row.unit),
             &value_with_range(&row.reference, &row.unit),
             &row.ratio.map(short).unwrap_or_default(),
+            &limit(row),
             &value_with_range(&row.baseline, &row.unit),
             &row.ours.ratio_to(&row.baseline).map(short).unwrap_or_default(),
             &row.goal,
@@ -179,7 +187,16 @@ fn head(report: &Report) -> String {
 
 /// The reported result (the median, or the mean if set) with its unit, for a short table.
 pub fn value(samples: &Samples, unit: &str) -> String {
-    match (samples.value(), unit) {
+    with_unit(samples.value(), unit)
+}
+
+/// The network's limit for a row, with its unit.
+pub fn limit(row: &Row) -> String {
+    with_unit(row.limit, &row.unit)
+}
+
+fn with_unit(value: Option<f64>, unit: &str) -> String {
+    match (value, unit) {
         (None, _) => "–".to_owned(),
         (Some(value), "msg/s") => format!("{} {unit}", scaled(value)),
         (Some(value), "KiB") => format!("{} MiB", short(value / 1024.0)),

@@ -77,3 +77,22 @@ fn the_failover_section_reports_a_fault_and_its_checks() {
         assert!(table.contains(&format!("| 3 nodes, defaults: {row}")), "{table}");
     }
 }
+
+#[test]
+fn the_everyday_section_measures_a_varied_case_beside_the_baseline_and_the_limit() {
+    if evensong_lab::lab::Lab::new(1).is_none() {
+        return;
+    }
+    let (directory, stage) =
+        (Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-everyday"), root().join("target/stage"));
+    let case = ["--only", "everyday", "--case", "ping-pong", "--delay", "3", "--sched", "other"];
+    let done = bench(&directory, &[&case[..], &["--baseline", &stage.to_string_lossy()]].concat());
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    let report: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(directory.join("bench.json")).expect("a report")).expect("JSON");
+    let [row] = &report["rows"].as_array().expect("rows")[..] else { panic!("not one row: {report}") };
+    assert_eq!((row["name"].as_str(), row["limit"].as_f64()), (Some("3 nodes, 3 ms: ping-pong"), Some(6.0)));
+    for build in ["ours", "baseline"] {
+        assert!(row[build]["median"].as_f64().is_some_and(|ms| ms >= 6.0), "{row}");
+    }
+}
