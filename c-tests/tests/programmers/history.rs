@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use c_tests::lab::Lab;
-use evensong_client::{Error, OnLoss, Replica, ReplicaOptions, Stamp, Version};
+use evensong_client::{Error, OnLoss, Replica, ReplicaOptions, Stamp, Version, Wait};
 
 use crate::ledger::{Callback, Contents, Ledger, Trap};
 use crate::linearizability::End;
@@ -93,7 +93,10 @@ impl History<'_> {
     pub fn end(&self, node: usize) -> Option<Saved> {
         let replica = self.records.replicas.lock().expect("no panic").remove(&node).expect("a replica");
         self.lab.wait_until("its calls end", || Arc::strong_count(&replica) == 1);
-        self.records.save(&replica)
+        match self.records.save(&replica) {
+            Err(Error::Stopped("its state has panicked")) => None,
+            saved => Some(saved.expect("the state is not locked")),
+        }
     }
 
     /// Ends the replicas on these nodes, and then starts new ones without a state.
@@ -129,16 +132,12 @@ impl Records {
         self.losses.load(Ordering::SeqCst)
     }
 
-    fn save(&self, replica: &Replica<Ledger>) -> Option<Saved> {
-        let (contents, version) = match replica.read_with_version(|it, version| (it.contents.clone(), version.clone()))
-        {
-            Err(Error::Stopped("its state has panicked")) => return None,
-            saved => saved.expect("the state is not locked"),
-        };
+    fn save(&self, replica: &Replica<Ledger>) -> Result<Saved, Error> {
+        let (contents, version) = replica.read_with_version(|it, version| (it.contents.clone(), version.clone()))?;
         let text = version.to_string();
         let known = self.states.lock().expect("no panic").entry(text.clone()).or_insert(contents.clone()).clone();
         assert_eq!(known, contents, "two states have the version {text}");
-        Some((contents, text.parse().expect("a version")))
+        Ok((contents, text.parse().expect("a version")))
     }
 
     /// Makes one update, and returns whether it has succeeded.
@@ -150,7 +149,10 @@ impl Records {
         let has_fallen = earlier.is_some_and(|earlier| stamp <= earlier.stamp && self.losses() == earlier.losses);
         assert!(!has_fallen, "the token {stamp} silently follows {earlier:?}");
         self.acknowledged.lock().expect("no panic").push(Acknowledged { value, stamp, losses });
-        self.save(&replica);
-        true
+        match self.save(&replica) {
+            // Since the update, the test may have made the state panic, or locked it to stop the replica.
+            Ok(_) | Err(Error::Stopped("its state has panicked") | Error::Unavailable(Wait::State)) => true,
+            Err(error) => panic!("cannot read the state: {error}"),
+        }
     }
 }
