@@ -30,6 +30,8 @@ pub enum Fault {
     },
     /// This node was removed, and the ring that it wants to join keeps it on probation for this time.
     OwnProbation(Span),
+    /// This node has found only half of the cluster since its start, and looks for the rest for this time.
+    Discovering(Span),
     /// The ring keeps quorum, and waits for former members that will probably be back at once.
     AwaitsReturn {
         /// The nodes.
@@ -101,6 +103,7 @@ impl Fault {
             | Fault::QuorumDevice
             | Fault::NotInstalled(_)
             | Fault::Withheld(_)
+            | Fault::Discovering(_)
             | Fault::OwnProbation(_) => &[],
             Fault::Refusal(refusal) => refusal.nodes(),
             Fault::NotReceiving { node, .. } | Fault::Blocked { node, .. } => std::slice::from_ref(node),
@@ -142,6 +145,10 @@ impl Fault {
             Fault::OwnProbation(remaining) => (
                 format!("Probation of this node needs {} s more of unbroken contact", seconds(*remaining)),
                 "Check for packet loss, a flapping link or overload here; restarting the daemon ends the probation",
+            ),
+            Fault::Discovering(remaining) => (
+                format!("Only half of the nodes answer; this node joins them in {} s", seconds(*remaining)),
+                "No action is needed; a restarted node first checks whether the other half has quorum",
             ),
             Fault::NotReceiving { node, remaining } => {
                 let left = remaining.map(|time| format!(" ({} s left)", seconds(time))).unwrap_or_default();

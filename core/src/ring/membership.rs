@@ -246,6 +246,7 @@ impl Membership {
         if is_reported && env.rules.on(Mutation::PromiseWait) {
             self.monitor.leases.assert_may_be_quorate(env.now);
         }
+        self.admission.discovery.on_rule(&rule, env);
         self.rule = rule;
         self.update_protection();
     }

@@ -14,12 +14,14 @@
 //! that reach its remaining members.
 
 pub mod candidacy;
+mod discovery;
 mod merging;
 mod reprieve;
 mod selection;
 
 use evensong_proto::ids::NodeId;
 
+use self::discovery::Discovery;
 use crate::ring::timer::Timer;
 use crate::time::Instant;
 
@@ -51,6 +53,7 @@ pub struct Admission {
     has_failed: bool,
     /// Whether this daemon has been on a ring with other nodes.
     has_merged: bool,
+    pub discovery: Discovery,
     /// The `config_version` that a foreign ring with a majority has reported, if it is higher than this daemon's own.
     /// It is recorded only while `has_merged` is false.
     pub newer_config: Option<u64>,

@@ -68,10 +68,12 @@ impl Membership {
         }
     }
 
-    /// The wait of the installed ring for promises to absent nodes, if that is what keeps it from having quorum.
+    /// The wait that keeps this node from having quorum: for promises to absent nodes, or for the discovery of nodes.
     pub fn withholding(&self, now: Instant) -> Option<Fault> {
         let matters = self.rule.lacks_quorum() && self.rule.could_be_quorate(&self.members);
-        self.monitor.leases.withholds_until().filter(|_| matters).map(|until| Fault::Withheld(until.since(now)))
+        let withheld = self.monitor.leases.withholds_until().filter(|_| matters).map(|until| until.since(now));
+        let discovery = Some(self.discovery_left(now)).filter(|left| *left > Span::ZERO);
+        withheld.map(Fault::Withheld).or(discovery.map(Fault::Discovering))
     }
 
     /// Why running nodes, or this one, are not admitted. Probation counts as a fault only on a leased ring that has
@@ -81,7 +83,11 @@ impl Membership {
         let remaining = times.into_iter().max().filter(|_| self.admission.is_protected);
         let own = self.peers.iter().map(|(_, peer)| peer.candidacy.imposed(now)).max().filter(|it| *it > Span::ZERO);
         let probation = remaining.map(|remaining| Fault::Probation { nodes, remaining });
-        self.peers.exclusion(now).or(probation).or(own.map(Fault::OwnProbation))
+        self.peers
+            .exclusion(now)
+            .filter(|_| self.discovery_left(now) == Span::ZERO)
+            .or(probation)
+            .or(own.map(Fault::OwnProbation))
     }
 
     /// The members that have recently been charged for stalls, except rejected ones. On a leased ring with several

@@ -245,7 +245,8 @@ impl Membership {
         let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
         let full_size = !is_member && self.peers[to].needs_full_size;
         let host = if is_member { None } else { self.peers.host(self.rank(), now) };
-        let is_ready = self.is_operational() && host.is_none() && self.peers.has_passed(to, now);
+        let may_admit = self.is_operational() && host.is_none() && self.discovery_left(now) == Span::ZERO;
+        let is_ready = may_admit && self.peers.has_passed(to, now);
         let lists_contacts = is_member || self.peers[to].candidacy.rank(now) > Some(self.rank());
         let flags = [
             (flag::SETTLED, self.state == State::Settled),

@@ -150,7 +150,8 @@ impl Membership {
     pub(in crate::ring) fn is_accepted_by(&self, host: NodeId, env: &Env) -> bool {
         let hosts = &self.peers[host].candidacy.members;
         let are_ready = hosts.iter().all(|node| self.peers[*node].candidacy.says(flag::READY, env.now));
-        are_ready && self.is_available() && self.ask_permit(&union(hosts, &self.members), env).is_ok()
+        let is_free = self.is_available() && self.discovery_left(env.now) == Span::ZERO;
+        are_ready && is_free && self.ask_permit(&union(hosts, &self.members), env).is_ok()
     }
 
     /// At the representative, proposes a merge with the accepted candidates. See `Peers::select` for `waited`.
