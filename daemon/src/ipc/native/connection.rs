@@ -26,9 +26,9 @@ use crate::ipc::fault::Fault;
 
 /// Smallest quota of the request ring buffer, however many clients send.
 const QUOTA_MIN: u32 = 16 * 1024;
-/// Largest quota with several nodes. Queueing more than the node can send in one token visit would only push data out
-/// of the CPU cache.
-const QUOTA_MULTI_NODE: u32 = 2 << 20;
+/// Largest quota with several nodes. A client such as pmxcfs sleeps for 100 ms after `CS_ERR_TRY_AGAIN`, and its queued
+/// messages should keep a link of 1 Gbit/s busy for most of that time.
+const QUOTA_MULTI_NODE: u32 = 8 << 20;
 /// With more senders than this, zero-copy buffers are disabled because they bypass the quota.
 const ZERO_COPY_SENDERS: usize = 4;
 /// The smallest `cpg_zcb_*` message that a client should offer. From this size, waiting until the daemon has built the
