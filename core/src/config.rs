@@ -106,6 +106,8 @@ pub struct TotemConfig {
     pub fail_recv_time: Span,
     /// Token rotations without a new frame before the ring counts as idle.
     pub seqno_unchanged_const: u32,
+    /// Whether the token may be held after fewer rotations, because the operator has not set that number.
+    pub may_hold_early: bool,
     /// Token rotations for which a frame must be missing before its retransmission is requested.
     pub miss_count_const: u32,
     /// Most frames that all nodes together send in one rotation.
@@ -246,6 +248,7 @@ impl TotemConfig {
                 .filter(|it| *it != 0)
                 .map_or(failure.fail_recv_time(ms(token)), ms),
             seqno_unchanged_const: or(options.seqno_unchanged_const, 30),
+            may_hold_early: or(options.seqno_unchanged_const, 0) == 0,
             miss_count_const: or(options.miss_count_const, 5),
             window_size: or(options.window_size, WINDOW_SIZE),
             max_messages: or(options.max_messages, MAX_MESSAGES),

@@ -11,6 +11,8 @@ pub struct RingFeatures {
     pub adaptive_window: Option<u32>,
     /// Whether the ring has three or more members, and all can relay frames to their successor.
     pub relay: bool,
+    /// Whether the token waits at a sender instead of the representative.
+    pub sender_hold: bool,
     /// Whether some other member obeys backpressure messages.
     pub peer_obeys_backpressure: bool,
     /// Whether some other member ignores backpressure messages, as corosync does.

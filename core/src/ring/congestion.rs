@@ -25,20 +25,28 @@ pub use self::budget::{Budget, FRAME_MIN};
 pub use self::overflow::Loss;
 pub use self::path::Path;
 pub use self::rotation::{Rotation, RotationLoad};
-use super::ordering::Sent;
 use crate::config::{MAX_MESSAGES, WINDOW_SIZE};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
 /// Time that the load may add to a rotation.
 pub const DELAY_TARGET: Span = Span::from_millis(5);
-/// On a short path, a window that is not used for this long is reset. It grows back within milliseconds, because
-/// rotations are fast there.
+/// The least such time while a light sender shares the ring with a heavy one.
+const DELAY_TARGET_SHARED: Span = Span(150_000);
+/// On a short path, a window that is not used for this long falls back to where a transfer starts. It grows back within
+/// milliseconds, because rotations are fast there.
 const VALID_FOR: Span = Span::from_millis(100);
 /// The rate, in bytes per second (10 Mbit/s), down to which a link may suddenly slow without causing a token timeout.
 const FALLBACK_RATE: u64 = 1_250_000;
 /// The smallest window, in frames. A visit gets about a third of the window, so this allows two frames per visit.
 const WINDOW_MIN: u64 = 6;
+
+/// An amount of frames and bytes: either what was sent, or a limit on what may be sent.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sent {
+    pub frames: u32,
+    pub bytes: u64,
+}
 
 /// A congestion controller. The default methods describe a fixed window at the upper [`Bounds`].
 pub trait Controller: Debug + Send {
@@ -79,6 +87,14 @@ pub trait Controller: Debug + Send {
     /// Applies the lowest [`Controller::overflow_limit`] of all members.
     fn set_limit(&mut self, _limit: u64) {}
 
+    /// The window with which a transfer should start on the next ring, if the load has measured the path.
+    fn capacity(&self) -> Option<u64> {
+        None
+    }
+
+    /// Takes over the [`Controller::capacity`] of an earlier ring.
+    fn inherit(&mut self, _capacity: u64, _bounds: &Bounds) {}
+
     fn on_bounds(&mut self, _old: &Bounds, _new: &Bounds) {}
 
     /// The token has arrived.
@@ -111,6 +127,8 @@ pub struct Bounds {
     pub visit: u32,
     /// Bytes per visit that the socket buffers hold.
     pub buffered: u64,
+    /// Bytes of one of corosync's frames on this transport: 64 KiB over knet, and otherwise those of a full frame.
+    pub corosync_frame: u64,
     /// Silence after which the ring counts as failed.
     pub timeout: Span,
     /// Nodes that each frame is sent to.
@@ -142,13 +160,23 @@ impl Bounds {
         scale(window, MAX_MESSAGES.into(), self.initial()).clamp(1, self.visit.into()) as u32
     }
 
-    /// corosync's default window, in bytes.
-    fn initial(&self) -> u64 {
+    /// corosync's default window of this ring's frames, in bytes.
+    pub fn initial(&self) -> u64 {
         u64::from(WINDOW_SIZE) * self.frame
     }
 
     pub fn smallest_window(&self) -> u64 {
         WINDOW_MIN * self.frame
+    }
+}
+
+/// The time that the load may add to a rotation that takes `base` without load. The sender's link idles for that base,
+/// so a visit of four times its length uses four fifths of the link. If the ring is `shared` with a light sender, a
+/// short path gets no more than that, and a long one only two thirds.
+pub fn delay_target(base: Span, shared: bool) -> Span {
+    match shared {
+        true => (base * 4).clamp(DELAY_TARGET_SHARED, DELAY_TARGET).max(base * 2),
+        false => (base * 4).max(DELAY_TARGET),
     }
 }
 

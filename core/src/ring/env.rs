@@ -30,9 +30,8 @@ const PAIRS_PER_JOIN: u64 = 256;
 /// A leased ring counts as idle after this many token hops without a frame, or after `seqno_unchanged_const` such
 /// rotations if that is sooner.
 const IDLE_HOPS: usize = 512;
-/// `IDLE_HOPS` is converted to rotations, and the result is at least this. Only after this many rotations do all
-/// members know that every frame has arrived everywhere.
-const IDLE_ROTATIONS_MIN: usize = 2;
+/// Only after this many rotations without a frame do all members know that every frame has arrived everywhere.
+pub const IDLE_ROTATIONS_MIN: u32 = 2;
 
 /// Configuration, negotiated features, and the time of the current input.
 #[derive(Debug)]
@@ -92,12 +91,12 @@ impl Env {
     /// Adapts the timers to the terms of a leased ring, whose token must return in time to renew the leases. Returns
     /// whether the terms changed.
     pub fn set_terms(&mut self, terms: Option<Terms>) -> bool {
-        let (config, rotations) = (self.configured, (IDLE_HOPS / self.nodes.max(1)).max(IDLE_ROTATIONS_MIN));
+        let (config, rotations) = (self.configured, ((IDLE_HOPS / self.nodes.max(1)) as u32).max(IDLE_ROTATIONS_MIN));
         self.config = terms.map_or(config, |terms| TotemConfig {
             hold: config.hold.min(terms.hold()),
             token_retransmit: config.token_retransmit.min(Span(terms.hold().0 + terms.ticks(1).0)),
             heartbeat: None,
-            seqno_unchanged_const: config.seqno_unchanged_const.min(rotations as u32),
+            seqno_unchanged_const: config.seqno_unchanged_const.min(rotations),
             ..config
         });
         std::mem::replace(&mut self.terms, terms) != terms

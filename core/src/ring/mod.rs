@@ -2,12 +2,13 @@
 //! and rules of corosync 3.1. `docs/PROTOCOL.md` lists the differences from both.
 //!
 //! [`Ring`] only routes events between its parts, which `docs/ARCHITECTURE.md` lists. A *visit* is one stay of the
-//! token at a node. `hold` explains when the token is held, resting or throttled, and `send_policy` explains light and
-//! heavy senders.
+//! token at a node. `hold` explains when the token is held or resting, `deferral` when it is throttled, and
+//! `send_policy` explains light and heavy senders.
 //!
 //! Messages are opaque: values of type `M` on a ring of one, where they never leave the node, and bytes otherwise.
 
 mod congestion;
+mod deferral;
 mod detector;
 mod env;
 mod frame_size;
@@ -31,7 +32,8 @@ use std::ops::Range;
 use bytes::Bytes;
 use evensong_proto::ids::{NodeId, RingId};
 
-use self::congestion::Rotation;
+use self::congestion::{Rotation, Sent};
+use self::deferral::Deferral;
 pub use self::detector::is_overdue;
 use self::detector::{FailureDetector, Suspicion};
 use self::env::{log_any, Call, Env, Outputs};
@@ -40,8 +42,8 @@ pub use self::membership::SyncWait;
 use self::membership::{Membership, Transition};
 use self::mutation::Mutation;
 use self::notices::RetransmitLog;
+use self::ordering::Ordering;
 pub use self::ordering::{Delivery, Event};
-use self::ordering::{Ordering, Sent};
 use self::outbox::Outbox;
 use self::send_policy::SendPolicy;
 use self::token_sender::{Activity, TokenSender};
@@ -72,6 +74,7 @@ pub struct Ring<M> {
     ordering: Ordering<M>,
     outbox: Outbox,
     policy: SendPolicy,
+    deferral: Deferral,
     hold: TokenHold,
     sender: TokenSender,
     retransmit_log: RetransmitLog,
@@ -89,6 +92,7 @@ impl<M> Ring<M> {
             ordering: Ordering::new(&env),
             outbox: Outbox::new(payload_limit(config)),
             policy: SendPolicy::new(config.frame_size, &env),
+            deferral: Deferral::default(),
             hold: TokenHold::default(),
             sender: TokenSender::default(),
             retransmit_log: RetransmitLog::default(),
@@ -222,7 +226,7 @@ impl<M> Ring<M> {
         while at < run.len() {
             if let Some(taken) = self.ordering.receive_run(run, at, self.membership.view(), &self.env, outputs) {
                 self.detector.on_heartbeat(&self.env);
-                self.hold.on_frames(self.env.is_adaptive());
+                self.on_frames(self.ordering.last_sender(), self.ordering.high(), outputs);
                 at += taken;
             } else {
                 self.bad_frames += u64::from(self.on_frame(run.bytes().slice_ref(run.frame(at)), outputs).is_none());
@@ -277,16 +281,33 @@ impl<M> Ring<M> {
         } else if !self.membership.accepts_frames(mcast.ring, &self.env) {
             self.with_membership(outputs, |it, call| it.on_foreign_frame(mcast.from, mcast.ring, call));
         } else if view.members.contains(&mcast.from) {
-            self.hold.on_frames(true);
             self.ordering.receive(mcast, frame, view, &self.env, outputs);
+            if self.ordering.high() == mcast.seq && self.is_operational() {
+                self.on_frames(mcast.from, mcast.seq, outputs);
+            }
         }
         Some(())
+    }
+
+    /// Another member has sent frames up to `seq`. If the token may be resting there, it is not late yet.
+    #[inline]
+    fn on_frames(&mut self, sender: NodeId, seq: Seq, outputs: &mut Outputs) {
+        if !self.hold.on_frames(sender, seq, self.env.now) {
+            return;
+        }
+        if self.env.features.sender_hold {
+            let rotation = self.policy.base_rotation();
+            self.sender.postpone(self.env.now + hold::longest_rest(rotation, &self.env) + rotation);
+        }
+        if self.outbox.has_sendable() {
+            self.end_rest_elsewhere(outputs);
+        }
     }
 
     /// When [`Ring::tick`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
         let token = self.detector.next_timer().min(self.sender.next_timer()).min(self.hold.next_timer());
-        token.min(self.membership.next_timer()).deadline()
+        token.min(self.deferral.next_timer()).min(self.membership.next_timer()).deadline()
     }
 
     /// Handles the expired timers, earliest first.
@@ -304,9 +325,9 @@ impl<M> Ring<M> {
                     let ring = self.membership.view().ring;
                     self.hold.repeat_cancel(self.outbox.has_sendable(), ring, &self.env, outputs);
                 }
-            } else if self.hold.poll_hold(due) {
+            } else if self.hold.poll(due) {
                 self.send_with_held_token(!self.outbox.regular.is_empty(), outputs);
-            } else if let Some(token) = self.hold.poll_deferred(due) {
+            } else if let Some(token) = self.deferral.poll(due) {
                 self.on_token(token, outputs);
             } else {
                 self.with_membership(outputs, |it, call| it.on_timer(due, call));
@@ -367,6 +388,7 @@ impl<M> Ring<M> {
     fn stop_token(&mut self) {
         self.detector.stop();
         self.sender.stop();
+        self.deferral.reset();
         self.hold.reset(&self.env);
         self.ordering.stop(&self.env);
     }
@@ -374,7 +396,8 @@ impl<M> Ring<M> {
     fn prepare_ring(&mut self, members: usize) {
         self.stop_token();
         // The new members have not announced these features yet.
-        (self.env.features.adaptive_window, self.env.features.relay) = (None, false);
+        self.env.features =
+            RingFeatures { adaptive_window: None, relay: false, sender_hold: false, ..self.env.features };
         self.sender.reset(members == 1, &self.env);
         self.policy.reset(members, &self.env);
         self.configure(false);
@@ -401,7 +424,7 @@ impl<M> Ring<M> {
             return;
         }
         let may_throttle = view.operational && self.takes_messages();
-        match self.hold.admit(token, may_throttle, view.members.len(), &self.env) {
+        match self.deferral.admit(token, may_throttle, view.members.len(), &self.env) {
             Some(token) => self.visit(token, outputs),
             None => self.sender.stop(),
         }
@@ -411,18 +434,20 @@ impl<M> Ring<M> {
     fn observe_rotation(&mut self, token: &mut Token, outputs: &mut Outputs) {
         let env = &self.env;
         log_any(outputs, LogLevel::Notice, self.retransmit_log.line(&token.rtr, env.now));
-        let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), env.now);
+        let (new, quiet) = self.hold.on_token(token.seq);
+        let rested = self.hold.take_rested(token);
+        let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), rested, env.now);
         if self.sender.is_limited() {
             self.membership.slow_down();
         }
         log_any(outputs, LogLevel::Warning, took.and_then(|took| notices::late_token(took, &env.config)));
-        let (new, quiet) = self.hold.on_token(token.seq);
         self.membership.set_idle(new == 0 || token.relay, env);
         self.policy.correct(token, new, quiet);
         self.ordering.correct_flag(token, quiet);
 
-        let (hold, loss) = (self.hold.possible_hold(env), self.ordering.count_missing(token.seq, took, env));
-        let rotation = took.map(|took| Rotation { took, hold, loss, ..Rotation::default() });
+        let ((own_hold, hold), loss) = (self.hold.last_hold(env), self.ordering.count_missing(token.seq, took, env));
+        let took = took.map(|took| took - own_hold);
+        let rotation = took.map(|took| Rotation { took, hold, rested: rested.min(took), loss, ..Rotation::default() });
         self.policy.on_requests(token, self.ordering.stable());
         let received = self.ordering.received_after(self.policy.arrived_seq());
         if let Some((took, lossless)) = took.zip(self.policy.on_rotation(token, rotation, received, env)) {
@@ -451,7 +476,7 @@ impl<M> Ring<M> {
 
         let (env, sent, queue) = (&self.env, self.policy.sent().frames, &mut self.outbox.regular);
         queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));
-        self.hold.on_sent(sent, token.seq, env.now);
+        self.hold.on_sent(sent, &mut token, env);
         self.ordering.update_aru(&mut token, env);
         let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
         let suspicion = self.detector.on_visit(lagging, env);
@@ -477,15 +502,14 @@ impl<M> Ring<M> {
         }
 
         let repairs = env.config.cancel_hold_on_retransmit && (resent.frames > 0 || !token.rtr.is_empty());
-        let may_rest = env.features.all_evensong && self.sends_regular() && token.backlog == backlog;
+        let may_rest = env.features.all_evensong && self.sends_regular() && self.ordering.is_settled(&token);
         let visit = Visit {
-            frames: sent,
             complete: token.seq.is_up_to(stable) && !repairs,
-            stalled: self.detector.is_stalled(),
-            may_rest: may_rest && self.ordering.is_settled(&token),
-            undisturbed: self.policy.is_only_sender(env.now) && self.policy.has_spare_share(&self.outbox, &self.env),
-            contended: self.policy.is_contended(env.now),
+            may_rest: may_rest && self.policy.has_spare_share(&self.outbox, env),
+            others_wait: token.backlog != backlog,
+            rotation: self.policy.base_rotation(),
         };
+        self.deferral.pace(self.detector.is_stalled(), sent, self.membership.view().members.len(), env);
         let token = self.hold.keep(token, visit, self.membership.view(), env);
         self.end_visit(token, outputs);
     }
@@ -498,6 +522,9 @@ impl<M> Ring<M> {
             limit = self.outbox.fit(limit.frames, limit.bytes).map_or(limit, |frames| Sent { frames, bytes: u64::MAX });
         }
         let frames = limit.frames.min(self.outbox.backlog() as u32);
+        if self.sends_regular() {
+            self.policy.resume_relaying(token, earlier.frames + frames, env);
+        }
         let to = self.policy.destination(frames, self.outbox.syncing, self.membership.view(), env);
         let new = self.ordering.originate(token, limit, to, &mut self.outbox, env, outputs);
         self.policy.on_sent(token, earlier, new, self.sends_regular(), env);
@@ -514,28 +541,28 @@ impl<M> Ring<M> {
         }
     }
 
-    /// Continues the visit of a held or resting token. Afterwards the token is forwarded, except that a resting token
-    /// may stay if `may_continue` is true.
+    /// Continues the visit of a held or resting token. Afterwards the token is forwarded, except that it may rest if
+    /// `may_continue` is true.
     fn send_with_held_token(&mut self, may_continue: bool, outputs: &mut Outputs) {
-        let Some(mut token) = self.hold.take() else { return };
+        let Some(mut token) = self.hold.take(self.env.now) else { return };
         self.outbox.flush(usize::MAX);
         self.policy.expire(self.env.now);
         let backlog = self.ordering.backlog(&self.outbox);
         let allowed = self.policy.allowance(&token, backlog, self.membership.view(), &self.env);
         let sent = self.send_new(&mut token, allowed, self.policy.sent(), outputs);
-        self.hold.on_sent(sent, token.seq, self.env.now);
+        self.hold.on_sent(sent, &mut token, &self.env);
         if sent > 0 {
             self.ordering.update_aru(&mut token, &self.env);
         }
         let may_rest =
             may_continue && self.policy.has_spare_share(&self.outbox, &self.env) && !self.ordering.awaits_safe();
-        let token = self.hold.keep_resting(token, may_rest, self.env.now);
+        let token = self.hold.keep_resting(token, may_rest, &self.env);
         self.end_visit(token, outputs);
     }
 
     fn on_hold_cancel(&mut self, ring: RingId, outputs: &mut Outputs) {
         // Do not reset the retransmit backoff for every cancel: two nodes would keep resetting each other's backoff.
-        if self.hold.on_cancel(ring.rep == self.env.me, &self.env) {
+        if self.hold.on_cancel(ring, &self.env) {
             self.sender.hasten(self.activity(), &self.env);
         }
         self.send_with_held_token(false, outputs);
@@ -546,12 +573,21 @@ impl<M> Ring<M> {
     fn request_token(&mut self, now: Instant, outputs: &mut Outputs) {
         self.env.now = now;
         if self.hold.on_message(|| self.outbox.regular.has_room(), now) {
-            self.send_with_held_token(false, outputs);
-        } else if self.hold.needs_cancel(self.policy.backlog() > 0, self.sender.has_retransmitted(), &self.env)
-            && self.has_peers()
-        {
-            self.hold.send_cancel(self.membership.view().ring, &self.env, outputs);
+            self.send_with_held_token(true, outputs);
+        } else if self.hold.may_be_held(self.sender.has_retransmitted(), &self.env) && self.has_peers() {
+            self.hold.cancel_hold(self.membership.view().ring, &self.env, outputs);
             self.sender.hasten(self.activity(), &self.env);
+        } else {
+            self.end_rest_elsewhere(outputs);
+        }
+    }
+
+    /// Asks the last sender for the token, unless the token already shows that member this node's backlog.
+    #[inline]
+    fn end_rest_elsewhere(&mut self, outputs: &mut Outputs) {
+        let sender = self.hold.unasked_sender(&self.env);
+        if let Some(sender) = sender.filter(|_| self.policy.backlog() == 0 && self.sends_regular()) {
+            self.hold.ask(sender, self.membership.view().ring, &self.env, outputs);
         }
     }
 
@@ -570,12 +606,12 @@ impl<M> Ring<M> {
 
     /// Requests or cancels a delay of the next token: the last resort against senders that ignore backpressure.
     pub fn throttle_token(&mut self, on: bool, now: Instant) {
-        self.hold.set_throttle(on, now);
+        self.deferral.set_throttle(on, now);
     }
 
     /// Whether the token waits here because of [`Ring::throttle_token`].
     pub fn is_token_throttled(&self) -> bool {
-        self.hold.is_throttled()
+        self.deferral.is_throttled()
     }
 
     /// Sets whether a slow client on any node is blocking the senders of its groups.
@@ -672,7 +708,7 @@ impl<M> Ring<M> {
     /// The exception is a new ring of one that still synchronizes, or delivers the messages queued before it formed.
     pub fn pause_delivery(&mut self, on: bool, now: Instant) -> bool {
         let paused = on && (self.members().len() > 1 || self.outbox.draining);
-        self.hold.set_delivered(paused.then(|| self.ordering.delivered()), now);
+        self.deferral.set_delivered(paused.then(|| self.ordering.delivered()), now);
         paused
     }
 
@@ -832,6 +868,7 @@ impl<M> Ring<M> {
         self.detector.check(regular_token || self.membership.is_committing());
         self.ordering.check(regular_token && !view.operational);
         self.policy.check(&self.env);
+        self.deferral.check(regular_token);
         self.hold.check(regular_token);
         assert!(!view.operational || self.sender.has_sent() == regular_token);
         assert!(self.outbox.syncing || self.outbox.sync.is_empty(), "sync messages must not follow the last barrier");

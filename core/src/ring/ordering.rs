@@ -23,7 +23,7 @@ use self::reassembler::Reassembler;
 use self::recovery::Recovery;
 pub use self::window::WINDOW;
 use self::window::{Content, Entry, Window};
-use super::congestion::{Loss, DELAY_TARGET};
+use super::congestion::{Loss, Sent, DELAY_TARGET};
 use super::env::{send, successor, Env, Outputs, View, ALL};
 use super::mutation::Mutation;
 use super::notices::Evidence;
@@ -73,13 +73,6 @@ enum Pending<M> {
     Config(Arc<TotemConfchg>),
     /// The old ring's messages are complete; these nodes have left.
     OldRingDone(Vec<NodeId>),
-}
-
-/// An amount of frames and bytes: either what was sent, or a limit on what may be sent.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Sent {
-    pub frames: u32,
-    pub bytes: u64,
 }
 
 /// The frames of the installed ring and, during recovery, those of the next.

@@ -14,6 +14,8 @@
 //! A rotation measures the network's capacity only if the traffic has made it slower than an idle rotation. Any other
 //! rotation shows how much the clients had to send, or how far the window has grown, and so decides nothing.
 //!
+//! A lull or a new ring only *suspends* relaying that has gained. The first visit that is large enough resumes it.
+//!
 //! The choice is a flag in the token. It is the same for all members, because they share one window. All members
 //! measure, so that each knows the direct rate if it becomes a heavy sender later.
 
@@ -27,7 +29,7 @@ pub const LARGE_VISIT: u32 = 3;
 const SAMPLE_ROTATIONS: u32 = 4;
 /// Relaying ends after this many such rotations. Measuring the direct rate again then costs 1 to 10 % of the rate.
 const RELAY_ROTATIONS: u32 = 64 * SAMPLE_ROTATIONS;
-/// After a pause of the load that is longer than this, relaying ends and the measured rates are discarded.
+/// After a pause of the load that is longer than this, relaying is suspended.
 const IDLE: Span = Span::from_millis(1000);
 /// The wait after a failed trial, which quadruples with each further one.
 const BACKOFF_MIN: Span = Span::from_millis(1000);
@@ -54,6 +56,8 @@ pub struct Relay {
     relayed_rotations: u32,
     /// Whether the latest relaying has ended after a long time, and not as a failed trial.
     has_lasted: bool,
+    /// While relaying is suspended, the value that `relayed_rotations` had.
+    suspended: Option<u32>,
     /// The value to which this node wants to set the flag at this visit.
     wish: Option<bool>,
     sample: Sample,
@@ -70,11 +74,35 @@ impl Relay {
         self.on
     }
 
+    /// What the next ring inherits.
+    pub fn for_next_ring(&self) -> Relay {
+        Relay { suspended: self.suspended.or(self.gain()), direct_rate: self.direct_rate, ..Relay::default() }
+    }
+
+    /// If the ring relays with a gain, the rotations since the direct rate was measured.
+    fn gain(&self) -> Option<u32> {
+        (self.on && self.has_gained).then_some(self.relayed_rotations)
+    }
+
+    /// Resumes suspended relaying for a visit of this many `frames`, and returns whether it has done so. Relaying adds
+    /// almost a rotation (`base`) to the last member's latency, so sending the frames directly must take longer than
+    /// that.
+    pub fn resume(&mut self, frames: u32, base: Span, now: Instant) -> bool {
+        let gains =
+            || frames >= LARGE_VISIT && u64::from(frames) * 1_000_000_000 >= base.0.saturating_mul(self.direct_rate);
+        let resumes = self.suspended.is_some() && gains();
+        if resumes {
+            self.switch(true, now);
+            self.loaded_at = now;
+        }
+        resumes
+    }
+
     /// Records a completed rotation. `base` is the duration of a rotation without load.
     pub fn on_rotation(&mut self, rotation: &Rotation, base: Span, now: Instant) {
-        let Rotation { took, hold, load, lossless, .. } = *rotation;
+        let Rotation { took, hold, rested, load, lossless, .. } = *rotation;
         if self.is_idle(took, now) {
-            (self.sample, self.direct_rate, self.wish) = (Sample::default(), 0, Some(false));
+            (self.sample, self.wish) = (Sample::default(), Some(false));
         }
         if load.largest < LARGE_VISIT {
             return;
@@ -83,7 +111,9 @@ impl Relay {
         if hold.0 > 0 {
             return;
         }
-        if took.0.saturating_sub(base.0) < DELAY_TARGET.0 / 2 {
+        // If the token came back at once after a rest, it has waited for the clients and not behind their frames.
+        let delay = took - base;
+        if delay < DELAY_TARGET / 2 || delay - rested < delay / 4 {
             self.sample = Sample::default();
             return;
         }
@@ -114,7 +144,7 @@ impl Relay {
             self.has_gained |= 4 * sample.rate > 5 * self.direct_rate;
             self.has_gained && sample.rate >= self.direct_rate
         } else {
-            self.direct_rate = sample.rate;
+            (self.direct_rate, self.suspended) = (sample.rate, None);
             // Loss prevents a trial, unless relaying has just worked well. Direct sending may itself cause the loss.
             (self.has_lasted || !sample.lossy) && now.since(self.changed_at) >= self.backoff
         }
@@ -131,22 +161,29 @@ impl Relay {
         let wish = self.wish.take().filter(|_| flag == self.on);
         let on = wish.unwrap_or(flag) && missing <= RTR_MAX && self.relayed_rotations < RELAY_ROTATIONS;
         if on != self.on || on != flag {
-            // The members' counts differ slightly, so half of the full count already shows that relaying has lasted.
-            self.has_lasted = self.relayed_rotations >= RELAY_ROTATIONS / 2;
-            let has_failed = !on && !self.has_lasted && now.since(self.loaded_at) < Span(IDLE.0 / 2);
-            let earlier = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span(0) };
-            self.backoff = match (on, has_failed) {
-                (true, _) => self.backoff,
-                (false, true) => Span(4 * earlier.0).clamp(BACKOFF_MIN, BACKOFF_MAX),
-                (false, false) => Span(0),
-            };
-            self.on = on;
-            self.changed_at = now;
-            self.sample = Sample::default();
-            self.has_gained = false;
-            self.relayed_rotations = 0;
+            self.switch(on, now);
         }
         on
+    }
+
+    fn switch(&mut self, on: bool, now: Instant) {
+        // The members' counts differ slightly, so half of the full count already shows that relaying has lasted.
+        self.has_lasted = self.relayed_rotations >= RELAY_ROTATIONS / 2;
+        let is_loaded = now.since(self.loaded_at) < IDLE / 2;
+        let has_failed = !on && !self.has_lasted && is_loaded;
+        let earlier = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span(0) };
+        self.backoff = match (on, has_failed) {
+            (true, _) => self.backoff,
+            (false, true) => Span(4 * earlier.0).clamp(BACKOFF_MIN, BACKOFF_MAX),
+            (false, false) => Span(0),
+        };
+        let resumed = self.suspended.filter(|_| on);
+        self.suspended = self.gain().filter(|_| !on && !is_loaded);
+        self.on = on;
+        self.changed_at = now;
+        self.sample = Sample::default();
+        self.has_gained = resumed.is_some();
+        self.relayed_rotations = resumed.unwrap_or(0);
     }
 }
 
@@ -176,6 +213,19 @@ mod tests {
         assert_eq!(flood(&mut relay, 0, 5000, [20, 40], RTR_MAX), [30, 2590, 2630]);
         assert_eq!(flood(&mut relay, 5000, 2000, [0, 0], 0), [6010]);
         assert_eq!(flood(&mut relay, 7000, 1000, [20, 40], 0), [7030]);
+    }
+
+    /// The direct rate is 2000 frames per second, so 10 frames take as long as a rotation of 5 ms.
+    #[test]
+    fn a_large_visit_resumes_relaying_that_has_gained_before_a_lull_or_a_new_ring() {
+        let resumes = |relay: &mut Relay| [9, 10].map(|frames| relay.resume(frames, Span::from_millis(5), Instant(0)));
+        for (relayed, has_gained) in [(40, true), (20, false)] {
+            let mut relay = Relay::default();
+            flood(&mut relay, 0, 500, [20, relayed], 0);
+            assert_eq!(resumes(&mut relay.for_next_ring()), [false, has_gained]);
+            flood(&mut relay, 500, 2000, [0, 0], 0);
+            assert_eq!(resumes(&mut relay), [false, has_gained]);
+        }
     }
 
     #[test]

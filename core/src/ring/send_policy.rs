@@ -8,11 +8,11 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::congestion::{AdaptiveWindow, Bounds, Budget, Controller, Path, Rotation, RotationLoad, FRAME_MIN};
+use super::congestion::{AdaptiveWindow, Bounds, Budget, Controller, Path, Rotation, RotationLoad, Sent, FRAME_MIN};
 use super::env::{successor, Env, View, ALL, LARGE_RING};
 use super::frame_size::FrameSize;
 use super::mutation::Mutation;
-use super::ordering::{Sent, WINDOW};
+use super::ordering::WINDOW;
 use super::outbox::Outbox;
 use super::relay::{Relay, LARGE_VISIT};
 use super::terms::Terms;
@@ -74,6 +74,8 @@ pub struct SendPolicy {
     /// Whether the controller was selected for frames that span many datagrams.
     large_frames: bool,
     path: Path,
+    /// The window that the load on earlier rings has measured.
+    capacity: Option<u64>,
     relay: Relay,
     /// The bytes per rotation above which some member loses frames: the lowest overflow limit of any member.
     limit: u64,
@@ -113,6 +115,7 @@ impl SendPolicy {
             bounds,
             large_frames,
             path: Path::default(),
+            capacity: None,
             relay: Relay::default(),
             limit: u64::MAX,
             arrived_seq: env.rules.start(),
@@ -126,22 +129,34 @@ impl SendPolicy {
         }
     }
 
-    /// A new ring has other paths and members, so nothing that was measured applies.
+    /// Starts a new ring. Its links are mostly those of the previous one, so it inherits their measured capacity, and
+    /// whether relaying has gained. But a large visit whose token did not return may have ended that ring by
+    /// overloading a link. The next transfer then starts slowly.
     pub fn reset(&mut self, members: usize, env: &Env) {
+        let overloaded = (self.sent.frames > MAX_MESSAGES).then(|| self.bounds.initial());
+        let capacity = overloaded.or(self.controller.capacity()).or(self.capacity);
         let policy = SendPolicy::with(self.selector, self.frame_size, self.socket_buffers, members as u64 - 1, env);
-        *self = SendPolicy { backpressure: self.backpressure, ..policy };
+        *self = SendPolicy { capacity, relay: self.relay.for_next_ring(), backpressure: self.backpressure, ..policy };
+        self.inherit();
+    }
+
+    fn inherit(&mut self) {
+        if let Some(capacity) = self.capacity {
+            self.controller.inherit(capacity, &self.bounds);
+        }
     }
 
     /// Derives the bounds again. This must follow any change of the configuration, the features or the sizes.
     pub fn configure(&mut self, env: &Env) {
         let (bounds, large_frames) =
             bounds(self.frame_size, self.socket_buffers, self.bounds.receivers, self.path.is_long(), env);
+        let old = std::mem::replace(&mut self.bounds, bounds);
         if std::mem::replace(&mut self.large_frames, large_frames) == large_frames {
-            self.controller.on_bounds(&self.bounds, &bounds);
+            self.controller.on_bounds(&old, &bounds);
         } else {
             (self.controller, self.limit) = ((self.selector)(&bounds, large_frames), u64::MAX);
+            self.inherit();
         }
-        self.bounds = bounds;
     }
 
     /// The most frames per rotation that this node accepts on a ring of evensong nodes.
@@ -292,6 +307,11 @@ impl SendPolicy {
         allowed.min(env.config.window_size.saturating_sub(token.fcc).max(guaranteed))
     }
 
+    /// Resumes relaying after a lull or on a new ring, if a visit of this many `frames` gains from it.
+    pub fn resume_relaying(&mut self, token: &mut Token, frames: u32, env: &Env) {
+        token.relay |= env.features.relay && env.config.relay && self.relay.resume(frames, self.path.base(), env.now);
+    }
+
     /// The destination for this number of new `frames`: all members, or the successor, which relays them.
     pub fn destination(&self, frames: u32, syncing: bool, view: View<'_>, env: &Env) -> NodeId {
         // A large ring also relays small visits when many members have one, as in every step of synchronization.
@@ -355,7 +375,7 @@ impl SendPolicy {
     /// `shared_queue` is true if one is active on this node.
     #[inline]
     pub fn on_light_message(&mut self, shared_queue: bool, now: Instant) {
-        if shared_queue || self.is_contended(now) {
+        if shared_queue || now < self.contended_until {
             self.light.waiting = true;
             self.light.on_message(now);
         }
@@ -364,15 +384,10 @@ impl SendPolicy {
         }
     }
 
-    /// Whether other nodes send heavily.
+    /// The duration of a rotation without load; zero until it is known.
     #[inline]
-    pub fn is_contended(&self, now: Instant) -> bool {
-        now < self.contended_until
-    }
-
-    /// Whether all frames of the last rotation were this node's, and no light sender counts as active.
-    pub fn is_only_sender(&self, now: Instant) -> bool {
-        self.load.frames == self.load.own && now >= self.light.shared_until
+    pub fn base_rotation(&self) -> Span {
+        self.path.base()
     }
 
     /// Returns true if the last rotation or this node's last visit carried enough frames to delay the token.
@@ -437,6 +452,7 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, is_long:
         // Both sizes are halved, because the kernel charges a datagram about twice its size. The receive buffer's is
         // halved again, because that buffer must hold more than one visit.
         buffered: (receive / 4).min(send / 2).into(),
+        corosync_frame: size.configured.into(),
         timeout: env.rotation_limit(),
         receivers,
         corosync: (config.max_messages, size.is_large(false)),

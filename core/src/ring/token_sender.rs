@@ -100,14 +100,14 @@ impl TokenSender {
         !self.token_seq.is_before(token_seq)
     }
 
-    /// Starts a visit. Returns the time since the previous one.
-    pub fn on_token(&mut self, token_seq: Seq, idle: bool, now: Instant) -> Option<Span> {
+    /// Starts a visit. Returns the time since the previous one, which includes the time that the token has `rested`.
+    pub fn on_token(&mut self, token_seq: Seq, idle: bool, rested: Span, now: Instant) -> Option<Span> {
         self.token_seq = token_seq;
         self.limit.on_rotation(self.copies, idle);
         self.arrived_before = self.arrived.replace(now)?;
         let took = now.since(self.arrived_before);
         if !idle {
-            self.rotation = smoothed(self.rotation, took);
+            self.rotation = smoothed(self.rotation, took - rested);
         }
         Some(took)
     }
@@ -197,6 +197,14 @@ impl TokenSender {
         self.timer.hasten(env.now.after(self.next_timeout(activity, env)));
     }
 
+    /// Retransmits no sooner than `until`, because the token is known to have passed the successor.
+    #[inline]
+    pub fn postpone(&mut self, until: Instant) {
+        if self.timer.deadline().is_some_and(|deadline| deadline < until) {
+            self.timer.set(until);
+        }
+    }
+
     /// The token is back at this node, or the ring has ended.
     pub fn stop(&mut self) {
         self.timer.stop();
@@ -282,7 +290,7 @@ mod tests {
         for round in 0..1000 {
             let stall = if round % 2 == 0 { sender.timeout(Activity::Light, CONFIGURED) } else { Span(0) };
             now = now.after(Span::from_millis(36)).after(stall);
-            sender.on_token(Seq(round), false, now);
+            sender.on_token(Seq(round), false, Span::ZERO, now);
         }
         assert!(sender.rotation < Span::from_millis(72), "{sender:?}");
     }

@@ -45,6 +45,9 @@ pub const RELAY: u64 = 1 << 10;
 pub const SUMMARY_PIECES: u64 = 1 << 11;
 /// Flag: the node has formed this ring on purpose, so the ring is no sign of an unstable membership.
 pub const PLANNED_RING: u64 = 1 << 12;
+/// Flag: the node lets the token wait at a sender instead of the representative, and asks that member for it. It reads
+/// and writes the token's trailer for this (see `ring::hold`).
+pub const SENDER_HOLD: u64 = 1 << 13;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

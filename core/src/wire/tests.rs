@@ -88,6 +88,8 @@ fn token() -> impl Strategy<Value = Token> {
         let [backlog, fcc, retrans] = rest;
         Token {
             withholder: NodeId(0),
+            holder: NodeId(0),
+            rested: 0,
             seq,
             token_seq,
             aru,
@@ -196,8 +198,9 @@ proptest! {
     }
 
     #[test]
-    fn the_relay_flag_and_the_withholder_round_trip(token in token(), relay: bool, withholder in 0_u32..3) {
-        let frame = Frame::Token(Token { relay, withholder: NodeId(withholder), ..token });
+    fn the_optional_words_of_a_token_round_trip(token in token(), relay: bool, words in [0_u32..3, 0..3, 0..3]) {
+        let [withholder, holder] = [words[0], words[1]].map(NodeId);
+        let frame = Frame::Token(Token { relay, withholder, holder, rested: words[2], ..token });
         for order in ORDERS {
             prop_assert_eq!(Frame::decode(&frame.encode(order)), Ok(frame.clone()));
         }

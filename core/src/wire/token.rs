@@ -16,6 +16,7 @@
 //!
 //! If all members support it, evensong appends these extensions, in 32-bit words:
 //!
+//! - Where the token waits, in three words: the tag 0x45564831, the [`Token::holder`], and the [`Token::rested`] time.
 //! - Congestion feedback, in four words: the tag 0x45564c31; the `node` of a [`Limit`] (0: no limit); its `bytes`; and
 //!   a node with a light sender (0: none). A light sender is a client that sends little and needs low latency.
 //! - An optional word of flags: 0x1 is set while frames are relayed from member to member, and 0x2 if the next word is
@@ -43,6 +44,7 @@ pub const RTR_ENTRY: usize = RING_ID + 4;
 pub const TOKEN_FRAME_MAX: usize = 1500;
 const _: () = assert!(HEADER + RING_ID + 8 * 4 == TOKEN && TOKEN + RTR_MAX * RTR_ENTRY <= TOKEN_FRAME_MAX);
 
+const WAIT_TAG: u32 = 0x4556_4831;
 const FEEDBACK_TAG: u32 = 0x4556_4c31;
 const RELAY: u32 = 1;
 const WITHHELD: u32 = 2;
@@ -56,14 +58,21 @@ pub struct Limit {
     pub bytes: u32,
 }
 
-/// Reads the extensions, as the token's fields `limit`, `light`, `relay` and `withholder`.
-fn read_extensions(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId, bool, NodeId)> {
-    let mut field = || reader.u32("feedback").ok();
-    field().filter(|tag| *tag == FEEDBACK_TAG)?;
+/// Reads the extensions into `token`. Returns `None` where they end early.
+fn read_extensions(reader: &mut Reader<'_>, token: &mut Token) -> Option<()> {
+    let mut field = || reader.u32("extension").ok();
+    let mut tag = field()?;
+    if tag == WAIT_TAG {
+        (token.holder, token.rested) = (NodeId(field()?), field()?);
+        tag = field()?;
+    }
+    (tag == FEEDBACK_TAG).then_some(())?;
     let (limit, light) = (Limit { node: NodeId(field()?), bytes: field()? }, NodeId(field()?));
-    let flags = field().filter(|flags| *flags <= RELAY | WITHHELD).unwrap_or(0);
-    let withholder = NodeId(field().filter(|_| flags & WITHHELD != 0).unwrap_or(0));
-    Some(((limit.node != NodeId(0)).then_some(limit), light, flags & RELAY != 0, withholder))
+    (token.limit, token.light) = ((limit.node != NodeId(0)).then_some(limit), light);
+    let flags = field().filter(|flags| *flags <= RELAY | WITHHELD)?;
+    token.relay = flags & RELAY != 0;
+    token.withholder = NodeId(field().filter(|_| flags & WITHHELD != 0)?);
+    Some(())
 }
 
 /// The regular token. Only the node that holds it may send new multicasts.
@@ -95,6 +104,11 @@ pub struct Token {
     pub relay: bool,
     /// Extension: the last member that made no promise when it last had the token; 0 if all members made one.
     pub withholder: NodeId,
+    /// Extension: the member that holds the token while the ring is idle; 0 for the representative.
+    pub holder: NodeId,
+    /// Extension: the microseconds for which the token has rested at any member since the ring was last quiet. The
+    /// count wraps around.
+    pub rested: u32,
 }
 
 impl Token {
@@ -114,6 +128,8 @@ impl Token {
             light: NodeId(0),
             relay: false,
             withholder: NodeId(0),
+            holder: NodeId(0),
+            rested: 0,
         }
     }
 
@@ -136,6 +152,11 @@ impl Token {
         for (ring, seq) in &self.rtr {
             write_ring(&mut writer, *ring);
             writer.u32(seq.0);
+        }
+        if self.holder != NodeId(0) || self.rested != 0 {
+            writer.u32(WAIT_TAG);
+            writer.u32(self.holder.0);
+            writer.u32(self.rested);
         }
         if self.limit.is_some() || self.light != NodeId(0) || self.relay || is_withheld {
             let limit = self.limit.unwrap_or(Limit { node: NodeId(0), bytes: 0 });
@@ -172,10 +193,12 @@ impl Token {
         for _ in 0..count {
             rtr.push((read_ring(&mut reader)?, Seq(reader.u32("rtr_list.seq")?)));
         }
-        let (limit, light, relay, withholder) = read_extensions(&mut reader).unwrap_or_default();
-        if withholder == NodeId(0) && FrameHeader::decode(bytes).is_ok_and(|header| header.encapsulated == 1) {
+        let mut token = Token { token_seq, aru, aru_addr, backlog, fcc, retrans, rtr, ..Token::first(ring, seq) };
+        // All extensions are optional.
+        let _ = read_extensions(&mut reader, &mut token);
+        if token.withholder == NodeId(0) && FrameHeader::decode(bytes).is_ok_and(|header| header.encapsulated == 1) {
             return Err(reader.error("withholder", Fault::Short));
         }
-        Ok(Token { seq, token_seq, aru, aru_addr, ring, backlog, fcc, retrans, rtr, limit, light, relay, withholder })
+        Ok(token)
     }
 }

@@ -287,7 +287,7 @@ fn a_node_knows_whether_the_token_comes_soon() {
     assert_eq!(waiting(&cluster), 0, "no node may await the token on an idle ring, where it can be held for long");
     cluster.mcast(2, &vec![7; 20_000], Guarantee::Agreed);
     assert!(cluster.nodes[&2].has_room());
-    cluster.run(1);
+    cluster.run_for(DELAY * 3);
     assert!(waiting(&cluster) >= 2, "every node but the token holder must await the token");
     for _ in 0..2000 {
         cluster.mcast(2, &vec![7; 1000], Guarantee::Agreed);
@@ -381,8 +381,10 @@ fn a_node_dies_and_comes_back() {
     cluster.run(12_000);
     assert_eq!(cluster.members(2), [2, 3]);
     let seen = cluster.take(2);
-    assert_eq!(seen.last().map(String::as_str), Some("[2/0 3/0] -1/3 +"), "{seen:?}");
-    assert_eq!(cluster.take(3).last(), seen.last());
+    let change = |seen: &[String]| seen.iter().rfind(|event| event.starts_with('[')).cloned();
+    assert_eq!(change(&seen).as_deref(), Some("[2/0 3/0] -1/3 +"), "{seen:?}");
+    let other = cluster.take(3);
+    assert_eq!((change(&other), other.last()), (change(&seen), seen.last()));
     cluster.start(1, &ids);
     cluster.run(12_000);
     assert_eq!(cluster.members(2), ids);

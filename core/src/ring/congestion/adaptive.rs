@@ -6,23 +6,31 @@
 //! the token. Every frame is charged at full size, since switch queues and socket buffers charge a short packet almost
 //! as much as a long one.
 //!
+//! A transfer starts with the window that the last load has measured, but with no more bytes than corosync sends at
+//! once on the same transport. A link may have slowed down meanwhile, and should then suffer no more than with corosync.
+//! Before any load, the first visit is small enough for a link of 1 Mbit/s, and its rotation is the first measurement.
+//!
 //! In a *relayed* rotation, each member forwards frames to its successor (see `ring::relay`). The parent module defines
 //! long paths and light senders.
 
 use super::overflow::Overflow;
-use super::{scale, Bounds, Controller, Path, Rotation, DELAY_TARGET, VALID_FOR};
+use super::{delay_target, scale, Bounds, Controller, Path, Rotation, DELAY_TARGET, VALID_FOR};
 use crate::config::{MAX_MESSAGES, WINDOW_SIZE};
 use crate::time::{Instant, Span};
 
-/// The delay target while a light sender shares the ring with a heavy one.
-pub(super) const DELAY_TARGET_SHARED: Span = Span(150_000);
 /// The delay target of a relayed rotation, per receiver: the time that corosync's visit takes at 100 Mbit/s.
 const RELAY_DELAY: Span = Span::from_millis(2);
 /// If a member fails, recovery must send the frames of a relayed rotation to every member. The delay target of a
 /// relayed rotation is limited so that this takes no longer than `RELAY_RECOVERY`.
 const RELAY_RECOVERY: Span = Span::from_millis(200);
-/// Most bytes per rotation on a path that has not been measured: corosync's default window, filled with jumbo frames.
-const UNMEASURED_MAX: u64 = WINDOW_SIZE as u64 * 9216;
+/// The limit of [`least_start`]: corosync's default window, filled with jumbo frames.
+const LEAST_START_MAX: u64 = WINDOW_SIZE as u64 * 9216;
+
+/// The rate, in bytes per second (1 Mbit/s), at which the first visit on an unmeasured path causes no token timeout.
+const UNMEASURED_RATE: u64 = 125_000;
+/// Below [`largest_start`], one measurement justifies a window of up to this many times its load. A traffic shaper lets
+/// a short burst pass at the full rate, so a smaller load says nothing about a larger window.
+const LEAP: u64 = 8;
 
 /// The congestion window of one ring.
 #[derive(Debug)]
@@ -31,8 +39,10 @@ pub struct AdaptiveWindow {
     window: u64,
     /// Whether the last rotation used at least three quarters of the window.
     exhausted: bool,
-    /// For each of the latest rotations that filled the window, the window that would have met the delay target.
+    /// For each of the latest rotations whose load measured the path, the window that would have met the delay target.
     fitting: [u64; 4],
+    /// The window after the latest of these rotations, also of an earlier ring.
+    capacity: Option<u64>,
     /// When the load last came close to the window.
     validated: Instant,
     overflow: Overflow,
@@ -43,7 +53,8 @@ pub struct AdaptiveWindow {
 impl AdaptiveWindow {
     pub fn new(bounds: &Bounds) -> AdaptiveWindow {
         AdaptiveWindow {
-            window: unmeasured(bounds),
+            window: start(None, bounds),
+            capacity: None,
             exhausted: false,
             fitting: [u64::MAX; 4],
             validated: Instant(0),
@@ -82,22 +93,33 @@ impl Controller for AdaptiveWindow {
         (self.window, self.limited) = (self.window.min(limit), limit != u64::MAX);
     }
 
+    fn capacity(&self) -> Option<u64> {
+        self.capacity
+    }
+
+    fn inherit(&mut self, capacity: u64, bounds: &Bounds) {
+        (self.capacity, self.window) = (Some(capacity), start(Some(capacity), bounds));
+    }
+
     fn on_bounds(&mut self, old: &Bounds, new: &Bounds) {
-        self.window = scale(self.window, new.frame, old.frame);
+        self.window = match self.capacity {
+            Some(_) => scale(self.window, new.frame, old.frame),
+            None => start(None, new),
+        };
     }
 
     fn on_direct(&mut self, bounds: &Bounds) {
-        self.window = self.window.min((self.window / bounds.receivers.max(1)).max(unmeasured(bounds)));
+        self.window = self.window.min((self.window / bounds.receivers.max(1)).max(least_start(bounds)));
     }
 
     fn expire(&mut self, path: &Path, bounds: &Bounds, now: Instant) {
         if !path.is_long() && now.since(self.validated) > VALID_FOR {
-            self.window = self.window.min(unmeasured(bounds));
+            self.window = self.window.min(largest_start(bounds));
         }
     }
 
     fn on_rotation(&mut self, rotation: &Rotation, path: &mut Path, bounds: &Bounds, now: Instant) {
-        let Rotation { took, hold, load, loss, shared, relayed, .. } = *rotation;
+        let Rotation { took, hold, rested, load, loss, shared, relayed, .. } = *rotation;
         let Bounds { frame, timeout, receivers, .. } = *bounds;
         // The smallest window that allows this load.
         let for_visit = (u64::from(load.largest) * bounds.initial()).div_ceil(MAX_MESSAGES.into());
@@ -114,15 +136,16 @@ impl Controller for AdaptiveWindow {
             self.overflow.on_long_path(bounds);
         }
         if load.frames == 0 {
-            // The ring is idle. Even if the window was pushed below corosync's, the next burst starts from the default.
-            self.window = self.window.max(unmeasured(bounds));
+            // Only a load measures the path. A slow rotation without one does not lower the start of the next transfer.
+            self.window = self.window.max(start(self.capacity, bounds));
+            return;
         }
 
         let delay = took.0.saturating_sub(path.base().0).max(1);
-        // The delay that remains if the token was held for the longest possible time.
-        let least_delay = delay.saturating_sub(hold.0).max(1);
+        // The delay that remains if the token was held for the longest possible time, and nothing drained in a rest.
+        let least_delay = delay.saturating_sub(hold.0).saturating_sub(rested.0).max(1);
         // Whatever the path, no target exceeds an eighth of the timeout.
-        let target = delay_target(path.base(), shared).min(timeout.0 / 8);
+        let target = delay_target(path.base(), shared).0.min(timeout.0 / 8);
         // The sender's link idles while its frames are relayed hop by hop. A relayed visit may therefore take as long
         // as corosync needs to send a visit directly to all receivers.
         let relay_target = match relayed && !shared {
@@ -139,8 +162,11 @@ impl Controller for AdaptiveWindow {
         // The token may or may not have been held, so the delay that the load caused lies between `least_delay` and
         // `delay`. The window grows only as far as `delay` allows, and shrinks only as far as `least_delay` requires.
         let fitting = self.window.clamp(fits(delay), fits(least_delay));
-        let grown = self.grown(used, path, bounds);
-        if filled {
+        let leap = if used >= bounds.initial() { (LEAP * used).min(largest_start(bounds)) } else { 0 };
+        let grown = self.grown(used, path, bounds).max(leap);
+        // A large window is rarely filled, so corosync's default window of frames is enough for a measurement.
+        let measures = filled || used >= bounds.initial();
+        if measures {
             self.fitting.rotate_right(1);
             self.fitting[0] = fitting;
         }
@@ -148,25 +174,36 @@ impl Controller for AdaptiveWindow {
             self.window = self.window.max(fitting.min(grown));
         } else if least_delay > (8 * target.max(DELAY_TARGET.0)).min(timeout.0 / 4) {
             self.window = fitting;
-        } else if filled {
-            // Shrink only as far as all recent rotations that filled the window require. A slow link delays every
-            // rotation, whereas a busy CPU or a lost token delays only some.
+        } else if measures {
+            // Shrink only as far as all recent measurements require. A slow link delays every rotation, whereas a busy
+            // CPU or a lost token delays only some.
             self.window = self.window.min(self.fitting.into_iter().fold(0, u64::max));
         }
         self.window = self.window.max(bounds.smallest_window());
+        if measures {
+            self.capacity = Some(self.window);
+        }
     }
 }
 
-/// The window that a burst starts with: corosync's default, but capped, because with a very large `netmtu` a default
-/// visit could outlast the token timeout.
-fn unmeasured(bounds: &Bounds) -> u64 {
-    bounds.initial().min(UNMEASURED_MAX)
+/// The window that a transfer starts with, on a path with this measured `capacity`.
+fn start(capacity: Option<u64>, bounds: &Bounds) -> u64 {
+    let visit = scale(UNMEASURED_RATE, bounds.timeout.0 / 3 * 2, 1_000_000_000) / bounds.receivers.max(1);
+    let unmeasured = scale(visit, WINDOW_SIZE.into(), MAX_MESSAGES.into());
+    capacity.unwrap_or(unmeasured).clamp(least_start(bounds), largest_start(bounds))
 }
 
-/// Nanoseconds that the load may add to a rotation. A long path needs a proportionally long burst to be used well.
-fn delay_target(Span(base): Span, shared: bool) -> u64 {
-    match shared {
-        true => DELAY_TARGET_SHARED.0.max(base / 2).max(base.saturating_mul(2).saturating_sub(DELAY_TARGET.0)),
-        false => DELAY_TARGET.0.max(base.saturating_mul(4)),
+/// The smallest window that a transfer starts with: corosync's default, but capped, because with a very large `netmtu` a
+/// default visit could outlast the token timeout.
+fn least_start(bounds: &Bounds) -> u64 {
+    bounds.initial().min(LEAST_START_MAX)
+}
+
+/// The largest window that a transfer starts with. Where corosync's frames span many datagrams, it is corosync's default
+/// window of such frames.
+fn largest_start(bounds: &Bounds) -> u64 {
+    match bounds.corosync_frame > bounds.frame {
+        true => u64::from(WINDOW_SIZE) * bounds.corosync_frame,
+        false => least_start(bounds),
     }
 }

@@ -7,8 +7,7 @@
 
 use std::collections::VecDeque;
 
-use super::{scale, Bounds, Controller, Path, Rotation, RotationLoad, FALLBACK_RATE, VALID_FOR};
-use crate::ring::ordering::Sent;
+use super::{scale, Bounds, Controller, Path, Rotation, RotationLoad, Sent, FALLBACK_RATE, VALID_FOR};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 

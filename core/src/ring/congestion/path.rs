@@ -32,6 +32,9 @@ const PERIOD_MAX: u32 = 256;
 pub struct Path {
     base: Span,
     lower_bounds: [Span; SAMPLES],
+    /// The durations of the latest rotations without any frame or hold. A ring that becomes idle has only one of these,
+    /// and the low bounds of the other rotations would hide it.
+    empty: [Span; SAMPLES],
     /// The total duration of the latest consecutive rotations that carried load and took much longer than `base`. Their
     /// delay may mean that the path has become longer.
     delayed_for: Span,
@@ -43,7 +46,7 @@ pub struct Path {
 impl Default for Path {
     fn default() -> Path {
         let lower_bounds = [Span(u64::MAX); SAMPLES];
-        Path { base: Span(0), lower_bounds, delayed_for: Span(0), period: PERIOD_MIN, probe: 0 }
+        Path { base: Span(0), lower_bounds, empty: lower_bounds, delayed_for: Span(0), period: PERIOD_MIN, probe: 0 }
     }
 }
 
@@ -67,13 +70,19 @@ impl Path {
     /// Records a rotation that put `bytes` on the links, all copies counted. `filled` is true if the load came close to
     /// the window.
     pub(super) fn on_rotation(&mut self, rotation: &Rotation, bytes: u64, filled: bool) {
-        let Rotation { took, hold, number, load, .. } = *rotation;
-        let light = load.largest <= LIGHT;
+        let Rotation { hold, rested, number, load, .. } = *rotation;
+        let (took, light) = (rotation.took - rested, load.largest <= LIGHT);
+        let mut record = |samples: &mut [Span; SAMPLES], sample: Span| {
+            samples.rotate_right(1);
+            samples[0] = sample;
+            self.base = self.base.max(samples.iter().copied().fold(took, Span::min));
+        };
         if light {
             let sending = scale(bytes, 1_000_000_000, FALLBACK_RATE);
-            self.lower_bounds.rotate_right(1);
-            self.lower_bounds[0] = Span(took.0.saturating_sub(hold.0).saturating_sub(sending));
-            self.base = self.base.max(self.lower_bounds.into_iter().fold(took, Span::min));
+            record(&mut self.lower_bounds, took - hold - Span(sending));
+        }
+        if load.frames == 0 && hold == Span::ZERO {
+            record(&mut self.empty, took);
         }
         self.base = self.base.min(took);
 

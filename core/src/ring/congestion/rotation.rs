@@ -9,10 +9,12 @@ use crate::time::Span;
 /// The input of a congestion controller.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rotation {
-    /// The duration of the rotation.
+    /// The duration of the rotation, without a hold at this node.
     pub took: Span,
-    /// An upper bound of the time within `took` for which the representative held the token.
+    /// An upper bound of the time within `took` for which another member held the token of the idle ring.
     pub hold: Span,
+    /// The time within `took` for which the token rested at senders. Their frames drained meanwhile.
+    pub rested: Span,
     /// The number of the rotation, which is the same on all members.
     pub number: u32,
     pub load: RotationLoad,

@@ -2,7 +2,6 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::adaptive::DELAY_TARGET_SHARED;
 use super::overflow::Overflow;
 use super::*;
 
@@ -10,6 +9,7 @@ pub const BOUNDS: Bounds = Bounds {
     frame: 1500,
     window: 3000,
     visit: 1000,
+    corosync_frame: 1500,
     timeout: Span::from_millis(3650),
     receivers: 2,
     buffered: u64::MAX,
@@ -78,7 +78,7 @@ impl Link {
         let load = RotationLoad { frames, largest: frames, ..RotationLoad::default() };
         self.rotations += 1;
         let Link { hold, shared, rotations: number, .. } = *self;
-        let rotation = Rotation { took, hold, number, load, loss, shared, lossless: lost == 0, relayed: false };
+        let rotation = Rotation { took, hold, number, load, loss, shared, lossless: lost == 0, ..Rotation::default() };
         self.congestion.on_rotation(&rotation, &mut self.path, &self.bounds, self.now);
         self.congestion.set_limit(self.congestion.overflow_limit().unwrap_or(u64::MAX));
         (self.sent, self.dropped) = (self.sent + frames, self.dropped + lost);
@@ -221,7 +221,7 @@ fn a_light_sender_shortens_rotations_for_a_while() {
     link.flood(50);
     link.shared = true;
     link.flood(4);
-    assert!(link.flood(30).0 <= link.base.0 + DELAY_TARGET_SHARED.0);
+    assert!(link.flood(30).0 <= 5 * link.base.0);
     link.shared = false;
     link.flood(20);
     assert_eq!(link.visit(), 1000);

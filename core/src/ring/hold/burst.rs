@@ -1,11 +1,18 @@
-//! Estimates the burst length: how many messages the local clients send before they wait for a delivery.
+//! Batches the messages that arrive while the token rests at this node (see `rest`). It does not decide how long the
+//! token stays, and its numbers concern the scheduling of local clients, not the network.
 //!
-//! While the token rests at this node (see `rest`), the node waits for that many messages and sends them together. A
+//! A *burst* is the messages that the local clients send before they wait for a delivery. The node learns its length,
+//! and *lingers* until that many messages are queued, so that they share their frames. A
 //! client that waits for the daemon's reply to each message, or that the daemon preempts, never has several messages
 //! queued, so its true burst length would stay unknown. Occasionally the node therefore *probes*: it keeps waiting
 //! until the client falls silent. Probes delay a client that awaits each delivery, so each probe that does not raise
 //! the estimate doubles the interval to the next, up to `PROBE_MAX`.
 
+use crate::time::{Instant, Span};
+
+/// An incomplete burst is sent after this long without a message. The node waits at all because a client can pause
+/// within a burst: it may have lost its CPU to this daemon, or be waiting for a reply.
+const LINGER: Span = Span(100_000);
 /// The most messages that the node waits for.
 const EXPECTED_MAX: u32 = 64;
 /// This many consecutive short bursts lower the estimate. A single one may only mean that its client lost the CPU.
@@ -14,9 +21,44 @@ const SHORT_BURSTS: u32 = 3;
 const PROBE_MIN: u32 = 16;
 const PROBE_MAX: u32 = 4096;
 
+/// Decides when the queued messages leave with a resting token.
+#[derive(Debug, Default)]
+pub(super) struct Burst {
+    length: BurstLength,
+    lingers: bool,
+}
+
+impl Burst {
+    #[inline]
+    pub fn on_message(&mut self) {
+        self.length.on_message();
+    }
+
+    /// When to send the queued messages. A complete burst leaves at the next tick, so that further messages can still
+    /// be queued first.
+    #[inline]
+    pub fn send_at(&mut self, now: Instant) -> Instant {
+        self.lingers = !self.length.is_complete();
+        now.after(if self.lingers { LINGER } else { Span(1) })
+    }
+
+    /// Whether queued messages wait for the remainder of their burst.
+    pub fn lingers(&self) -> bool {
+        self.lingers
+    }
+
+    /// Records frames that were sent at once.
+    pub fn on_sent(&mut self, frames: u32) {
+        let waited = std::mem::take(&mut self.lingers);
+        if frames > 0 {
+            self.length.on_sent(waited);
+        }
+    }
+}
+
 /// The current burst, and the estimate of its length.
 #[derive(Debug, Default)]
-pub(super) struct BurstLength {
+struct BurstLength {
     /// Messages since the last send.
     queued: u32,
     /// The estimated burst length.
@@ -33,10 +75,6 @@ impl BurstLength {
     #[inline]
     pub fn on_message(&mut self) {
         self.queued = (self.queued + 1).min(EXPECTED_MAX);
-    }
-
-    pub fn expected(&self) -> u32 {
-        self.expected
     }
 
     /// Whether the burst is complete, so that the node should not wait for another message.
@@ -81,6 +119,22 @@ mod tests {
         });
         length.on_sent(complete.is_none());
         (complete.unwrap_or(window), complete.is_none())
+    }
+
+    #[test]
+    fn only_a_sender_of_bursts_is_waited_for() {
+        let mut burst = Burst::default();
+        let mut waits = |messages: usize| {
+            let queue = |_| {
+                burst.on_message();
+                burst.send_at(Instant(0)) == Instant(LINGER.0)
+            };
+            let waits: Vec<bool> = (0..messages).map(queue).collect();
+            burst.on_sent(1);
+            waits
+        };
+        assert_eq!([3, 3].map(&mut waits), [[false, false, false], [true, true, false]]);
+        assert_eq!([1; 4].map(&mut waits), [[true], [true], [true], [false]]);
     }
 
     #[test]

@@ -1,122 +1,75 @@
-//! The resting token: a node that sends alone keeps the token for its clients' next messages.
+//! The resting token: a node keeps the token if its clients' next message is expected soon.
 //!
-//! A client that waits for the delivery of its messages can then send the next ones without waiting for a rotation. And
-//! while a bulk sender pauses, the token does not rotate with nothing to send. Any other node can end a rest by sending
-//! a hold cancel.
+//! A message that finds the token gone waits for up to a rotation. Most clients send in response to a delivery, so the
+//! node measures how long after a delivery their next message comes. The token rests if such a pause is likely to end
+//! within the *limit*, which bounds what the rest costs the other members:
 //!
-//! A *burst* is a few messages that a client sends together before it waits for them. The node learns the usual length
-//! of a burst, and *lingers*: it delays the first messages briefly, so that the whole burst shares its frames.
+//! - While this node sends alone, the limit is the time that a visit's load may add to a rotation. Another member ends
+//!   the rest sooner with a hold cancel, and then has the token within one rotation.
+//! - While other members send too, the limit is one hop of the token. Waiting longer for a message would cost more than
+//!   passing the token to a member that has one. All such rests together last at most one rotation.
 
-use super::burst::BurstLength;
+use super::pauses::{Pauses, ENDLESS};
 use crate::time::{Instant, Span};
 
-/// How long the token waits for the next message. A client that sends in response to a delivery needs less time than
-/// this.
-const WAIT: Span = Span(200_000);
-/// How long the token waits after a bulk transfer, whose clients may be waiting for a CPU.
-const WAIT_BULK: Span = Span(500_000);
-/// The time that a client needs to read one delivery. Each further message of a burst extends [`WAIT`] by this much.
-const WAIT_PER_MESSAGE: Span = Span(15_000);
-/// An incomplete burst is sent after this long without a message. The node waits at all because a client can pause
-/// within a burst: it may have lost its CPU to this daemon, or be waiting for a reply.
-const LINGER: Span = Span(100_000);
-/// The longest that a rest may last without extensions. Extensions raise this limit only gradually, because other nodes
-/// retransmit the token if it stays away much longer than in recent rotations.
-const LONGEST: Span = Span::from_millis(1);
-/// Each rest that lasts to its limit extends the next by a quarter of [`LONGEST`], up to this many times.
-const EXTENSIONS_MAX: u64 = 8;
-/// The most frames sent at once that still count as a burst. For larger amounts, a rotating token batches better.
-const BURST: u32 = 16;
-/// How long a node counts as a bulk sender after it exceeded [`BURST`].
-const BULK_FOR: Span = Span::from_millis(10);
+/// The delivery that starts a pause. A client that reacts to one kind need not react to the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cue {
+    /// This node has sent, as for a client that waits for its own message.
+    Own,
+    /// Only other members have sent, as for a client that answers requests.
+    Other,
+}
 
-/// Decides when the token rests with this node.
+/// Decides whether the token rests at this node, and for how long.
 #[derive(Debug, Default)]
 pub(super) struct Rest {
-    /// When the current rest ends at the latest.
-    until: Option<Instant>,
-    extensions: u64,
-    bulk_until: Instant,
-    burst: BurstLength,
-    /// Until when the queued messages wait for more.
-    lingers_until: Option<Instant>,
-    /// Whether another node has sent a hold cancel since the token last left this node.
-    wanted: bool,
+    /// For each [`Cue`], the times from that cue to the next message of a local client.
+    pauses: [Pauses; 2],
+    /// The cue and the start of the current pause.
+    pause: Option<(Cue, Instant)>,
+    /// When the current rest began, and when it reaches its limit.
+    period: Option<(Instant, Instant)>,
 }
 
 impl Rest {
-    /// Counts a queued message.
+    /// Starts a pause.
+    pub fn on_cue(&mut self, cue: Cue, now: Instant) {
+        if let Some((unanswered, _)) = self.pause.replace((cue, now)) {
+            self.pauses[unanswered as usize].record(ENDLESS);
+        }
+    }
+
+    /// A local client has queued a message, which ends the pause.
     #[inline]
-    pub fn on_message(&mut self) {
-        self.burst.on_message();
-    }
-
-    /// Records frames that were sent at once.
-    pub fn on_sent(&mut self, frames: u32, now: Instant) {
-        if frames > 0 {
-            self.burst.on_sent(self.lingers());
-        }
-        self.lingers_until = None;
-        if frames > BURST {
-            self.bulk_until = now.after(BULK_FOR);
+    pub fn on_message(&mut self, now: Instant) {
+        if let Some((cue, since)) = self.pause.take() {
+            self.pauses[cue as usize].record(now.since(since));
         }
     }
 
-    /// Starts a rest if one is useful after a visit that sent this number of `frames`, and returns until when to wait
-    /// for a message. `undisturbed` is true if no other node has sent lately, this node has not used up its share of
-    /// the window, the ring is not idle, and all members know that the token may rest after any visit. A visit of
-    /// exactly one frame always starts a rest, even if another node has sent lately or has asked for the token.
-    pub fn begin(&mut self, frames: u32, undisturbed: bool, now: Instant) -> Option<Instant> {
-        let bulk = now < self.bulk_until;
-        let wait = match frames {
-            1 if self.wanted => {
-                self.extensions = 0;
-                WAIT
-            }
-            1 => self.wait(),
-            _ if self.wanted || !undisturbed => return None,
-            0 if bulk => WAIT_BULK,
-            2..=BURST if !bulk => self.wait(),
-            _ => return None,
-        };
-        self.until = Some(now.after(Span(LONGEST.0 + self.extensions * LONGEST.0 / 4)));
-        Some(now.after(wait))
+    /// Begins or continues a rest after a cue. Returns until when to wait for the next message, or `None` if the token
+    /// must go on. A rest that continues keeps its first `limit`.
+    ///
+    /// The wait allows for twice the expected pause, and for one more `rotation`, which is what a late message would
+    /// otherwise lose.
+    pub fn wait(&mut self, limit: Span, rotation: Span, now: Instant) -> Option<Instant> {
+        let (cue, _) = self.pause.filter(|(_, since)| *since == now)?;
+        let (began, end) = self.period.unwrap_or((now, now + limit));
+        let pause = self.pauses[cue as usize].expected_within(end.since(now)).filter(|_| now < end)?;
+        self.period = Some((began, end));
+        Some(end.min(now + pause * 2 + rotation))
     }
 
-    /// When to send a message that was queued during a rest. If its burst is incomplete, that is after `LINGER`, or at
-    /// the end of the rest if that is sooner. Otherwise it is at the next tick, so that further messages can still be
-    /// queued first. `None` if the token must go on instead.
-    pub fn send_at(&mut self, now: Instant) -> Option<Instant> {
-        let until = self.until.filter(|until| now < *until)?;
-        self.lingers_until = (!self.burst.is_complete()).then(|| now.after(LINGER).min(until));
-        self.lingers_until.max(Some(now.after(Span(1))))
+    /// When the current rest reaches its limit.
+    #[inline]
+    pub fn latest_end(&self) -> Option<Instant> {
+        self.period.map(|(_, end)| end)
     }
 
-    /// Whether queued messages wait for the remainder of their burst.
-    pub fn lingers(&self) -> bool {
-        self.lingers_until.is_some()
-    }
-
-    /// Until when to wait for the next message after a burst was sent. `None` if the token must go on.
-    pub fn resume(&self, now: Instant) -> Option<Instant> {
-        self.until.filter(|until| now < *until && now >= self.bulk_until).map(|_| now.after(self.wait()))
-    }
-
-    fn wait(&self) -> Span {
-        Span(WAIT.0 + WAIT_PER_MESSAGE.0 * u64::from(self.burst.expected().saturating_sub(1)))
-    }
-
-    /// Another node asks for the token.
-    pub fn on_request(&mut self) {
-        self.wanted = true;
-    }
-
-    /// The token leaves this node.
-    pub fn end(&mut self, now: Instant) {
-        if let Some(until) = self.until {
-            self.extensions = if now >= until { EXTENSIONS_MAX.min(self.extensions + 1) } else { self.extensions / 2 };
-        }
-        (self.until, self.wanted) = (None, false);
+    /// The token leaves this node. Returns for how long it has rested.
+    pub fn end(&mut self, now: Instant) -> Span {
+        self.period.take().map_or(Span::ZERO, |(began, _)| now.since(began))
     }
 }
 
@@ -124,64 +77,52 @@ impl Rest {
 mod tests {
     use super::*;
 
-    const NOW: Instant = Instant(1);
+    const ROTATION: Span = Span(30);
 
-    #[test]
-    fn bursts_keep_the_token_for_a_bounded_time() {
+    /// A node whose client has sent its recent messages `pause` after a `cue`.
+    fn after_pauses(cue: Cue, pause: u64) -> Rest {
         let mut rest = Rest::default();
-        assert_eq!(rest.begin(0, true, NOW), None);
-        assert_eq!(rest.begin(BURST, true, NOW), Some(NOW.after(WAIT)));
-        assert!(rest.send_at(NOW).is_some() && rest.resume(NOW).is_some());
-        assert_eq!((rest.send_at(NOW.after(LONGEST)), rest.resume(NOW.after(LONGEST))), (None, None));
+        for _ in 0..4 {
+            rest.on_cue(cue, Instant(0));
+            rest.on_message(Instant(pause));
+        }
+        rest
+    }
+
+    fn wait(rest: &mut Rest, cue: Cue, limit: u64, now: u64) -> Option<u64> {
+        rest.on_cue(cue, Instant(now));
+        rest.wait(Span(limit), ROTATION, Instant(now)).map(|until| until.0)
     }
 
     #[test]
-    fn rests_grow_gradually_while_they_are_used_up() {
-        let mut rest = Rest::default();
-        let mut limit_us = |lasts_ms: u64| {
-            rest.begin(1, true, NOW);
-            let limit = rest.until.expect("a rest").since(NOW);
-            rest.end(NOW.after(Span::from_millis(lasts_ms)));
-            limit.0 / 1000
-        };
-        assert_eq!([3; 10].map(&mut limit_us), [1000, 1250, 1500, 1750, 2000, 2250, 2500, 2750, 3000, 3000]);
-        assert_eq!([0; 5].map(&mut limit_us), [3000, 2000, 1500, 1250, 1000]);
+    fn the_token_rests_only_for_a_pause_that_ends_within_the_limit() {
+        let waits = [10, 60, 101].map(|pause| wait(&mut after_pauses(Cue::Own, pause), Cue::Own, 100, 1000));
+        assert_eq!(waits, [Some(1050), Some(1100), None]);
     }
 
     #[test]
-    fn only_a_sender_of_bursts_is_waited_for() {
-        let mut rest = Rest::default();
-        rest.begin(1, true, NOW);
-        let mut waits = |messages: usize| {
-            let queue = |_| {
-                rest.on_message();
-                rest.send_at(NOW).expect("a rest").since(NOW) == LINGER
-            };
-            let waits: Vec<bool> = (0..messages).map(queue).collect();
-            rest.on_sent(1, NOW);
-            waits
-        };
-        assert_eq!([3, 3].map(&mut waits), [[false, false, false], [true, true, false]]);
-        assert_eq!([1; 4].map(&mut waits), [[true], [true], [true], [false]]);
+    fn further_messages_do_not_extend_the_limit() {
+        let mut rest = after_pauses(Cue::Own, 30);
+        let waits = [1000, 1030, 1060, 1090].map(|now| {
+            rest.on_message(Instant(now));
+            wait(&mut rest, Cue::Own, 100, now)
+        });
+        assert_eq!((waits, rest.end(Instant(1090))), ([Some(1090), Some(1100), Some(1100), None], Span(90)));
     }
 
     #[test]
-    fn a_bulk_sender_keeps_the_token_after_an_empty_visit_but_not_after_a_burst() {
-        let mut rest = Rest::default();
-        rest.on_sent(BURST + 1, NOW);
-        assert_eq!(rest.begin(2, true, NOW), None);
-        assert_eq!(rest.begin(0, true, NOW), Some(NOW.after(WAIT_BULK)));
-        assert_eq!(rest.resume(NOW), None);
-        assert_eq!(rest.begin(0, true, NOW.after(BULK_FOR)), None);
+    fn a_client_that_answers_others_is_not_awaited_after_its_own_message() {
+        let mut rest = after_pauses(Cue::Other, 10);
+        assert_eq!([Cue::Own, Cue::Other].map(|cue| wait(&mut rest, cue, 20, 1000)), [None, Some(1020)]);
     }
 
     #[test]
-    fn a_request_that_overtakes_the_token_prevents_one_rest() {
-        let mut rest = Rest::default();
-        rest.on_request();
-        assert_eq!(rest.begin(2, true, NOW), None);
-        rest.end(NOW);
-        assert_eq!(rest.begin(2, false, NOW), None);
-        assert!(rest.begin(2, true, NOW).is_some());
+    fn the_token_stops_resting_for_a_client_that_has_stopped_answering() {
+        let mut rest = after_pauses(Cue::Other, 10);
+        let rests = [1000, 2000, 3000, 4000].map(|now| {
+            rest.end(Instant(now));
+            wait(&mut rest, Cue::Other, 20, now).is_some()
+        });
+        assert_eq!(rests, [true, true, true, false]);
     }
 }

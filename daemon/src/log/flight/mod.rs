@@ -223,6 +223,8 @@ mod tests {
             light: NodeId(0),
             relay: false,
             withholder: NodeId(0),
+            holder: NodeId(0),
+            rested: 0,
         };
         let mut frame = Vec::new();
         token.encode(NodeId(1), NodeId(2), Order::NATIVE, &mut frame);

@@ -52,6 +52,8 @@ impl Harness {
         self.hops = self.hops.next();
         let token = Token {
             withholder: NodeId(0),
+            holder: NodeId(0),
+            rested: 0,
             seq: self.seq,
             token_seq: self.hops,
             aru,

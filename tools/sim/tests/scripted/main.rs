@@ -19,5 +19,6 @@ mod second_faults;
 mod seeds;
 mod tolerance;
 mod traffic;
+mod transfers;
 mod waits;
 mod wrap;

@@ -1,29 +1,135 @@
-//! Tests the resting token: the only sender of a ring keeps the token for its next messages (`ring/hold/rest.rs`).
+//! Tests where the token waits (`ring/hold.rs`). A hop takes `DELAY`, and the clients react within a tenth of that.
 
 use super::*;
+use crate::config::{TotemConfig, TotemOptions};
+
+const STEP: Span = Span(DELAY.0 / 10);
+
+/// An idle ring of `nodes` nodes with one group member on each.
+fn ring(nodes: u32) -> Cluster {
+    let mut cluster = Cluster::new(&Vec::from_iter(1..=nodes));
+    cluster.run(500);
+    (1..=nodes).for_each(|id| cluster.join(id));
+    cluster.run(500);
+    (1..=nodes).for_each(|id| drop(cluster.take(id)));
+    cluster
+}
+
+/// Sends a message, and returns the time until it is delivered on the node `to`.
+fn latency(cluster: &mut Cluster, from: u32, to: u32) -> Span {
+    let (start, message) = (cluster.now, format!("{from}:at {}", cluster.now.0));
+    cluster.mcast(from, format!("at {}", start.0).as_bytes(), Guarantee::Agreed);
+    while !cluster.take(to).contains(&message) {
+        assert!(cluster.now.since(start) < Span::from_millis(1000), "the message has not arrived");
+        cluster.run_for(STEP);
+    }
+    cluster.now.since(start)
+}
+
+/// Node 2 sends `count` messages. It waits for each, and then for `pause`. Returns the mean latency.
+fn write_serially(cluster: &mut Cluster, count: u64, pause: Span) -> Span {
+    let write = |total: Span, _| {
+        let took = latency(cluster, 2, 2);
+        cluster.run_for(pause);
+        total + took
+    };
+    (0..count).fold(Span::ZERO, write) / count
+}
+
+/// A token that circulates would make the writer wait for half of a rotation on average, which is four hops.
+#[test]
+fn a_serial_writer_hardly_waits_for_the_token_whatever_its_pause() {
+    for pause_us in [20, 150, 500, 4000, 50_000] {
+        let (mut cluster, pause) = (ring(8), Span(pause_us * 1000));
+        write_serially(&mut cluster, 5, pause);
+        let latency = write_serially(&mut cluster, 100, pause);
+        assert!(latency < DELAY * 2, "{latency:?} with pauses of {pause_us} µs");
+        assert!(cluster.nodes.values().all(|node| node.ring_counters().token_resent == 0), "{pause_us} µs");
+    }
+}
 
 #[test]
-fn a_lone_sender_needs_no_rotation_between_bursts_and_yields_on_request() {
-    let mut cluster = Cluster::new(&[1, 2, 3]);
-    cluster.run(500);
-    (1..=3).for_each(|id| cluster.join(id));
-    cluster.run(3);
-    cluster.take(2);
-    let burst = |cluster: &mut Cluster| (0..4).for_each(|_| cluster.mcast(2, &[7; 500], Guarantee::Agreed));
-    burst(&mut cluster);
-    while cluster.take(2).is_empty() {
-        cluster.run_for(Span(10_000));
+fn another_node_gets_a_resting_or_held_token_within_one_rotation() {
+    for (other, pause_us) in [1, 3, 5].into_iter().flat_map(|other| [50, 300, 20_000].map(|pause| (other, pause))) {
+        let mut cluster = ring(5);
+        for count in 5..25 {
+            write_serially(&mut cluster, count, Span(pause_us * 1000));
+            cluster.mcast(2, b"next", Guarantee::Agreed);
+            let took = latency(&mut cluster, other, other);
+            assert!(took <= DELAY * 6, "node {other} waited {took:?} beside pauses of {pause_us} µs");
+        }
     }
-    for _ in 0..3 {
-        burst(&mut cluster);
-        cluster.run_for(Span(50_000));
-        assert_eq!(cluster.take(2).len(), 4);
-    }
+}
+
+#[test]
+fn a_lost_hold_cancel_delays_a_message_by_at_most_one_rest() {
+    let mut cluster = ring(3);
+    write_serially(&mut cluster, 10, DELAY);
+    cluster.filtered = Some(FrameType::HoldCancel);
     cluster.mcast(3, b"mine", Guarantee::Agreed);
-    for _ in 0..3 {
-        burst(&mut cluster);
-        cluster.run_for(DELAY);
+    let start = cluster.now;
+    while !cluster.take(3).contains(&"3:mine".to_owned()) {
+        write_serially(&mut cluster, 1, DELAY);
+        assert!(cluster.now.since(start) < Span::from_millis(6));
     }
-    // Node 3 needs only two hops: one for its hold cancel, and one for the token.
-    assert!(cluster.take(3).contains(&"3:mine".to_owned()), "node 3 did not get the token in time");
+}
+
+/// Without a rest at node 2, its answer would just miss the token, and an exchange would take two rotations.
+#[test]
+fn a_request_and_its_answer_take_one_rotation() {
+    let mut cluster = ring(3);
+    let mut exchange = || {
+        let start = cluster.now;
+        for (from, to) in [(1, 2), (2, 1)] {
+            latency(&mut cluster, from, to);
+            cluster.run_for(STEP);
+        }
+        cluster.now.since(start)
+    };
+    let times = Vec::from_iter((0..30).map(|_| exchange()));
+    assert!(times[5..].iter().all(|time| *time < DELAY * 5), "{times:?}");
+}
+
+/// The answering node sends last, but the next request comes from the other one.
+#[test]
+fn the_token_of_an_idle_ring_waits_at_the_node_that_asks() {
+    let mut cluster = ring(8);
+    let mut exchange = || {
+        cluster.run(300);
+        latency(&mut cluster, 5, 3) + latency(&mut cluster, 3, 5)
+    };
+    // The token takes six hops, and the answer one.
+    let times = Vec::from_iter((0..8).map(|_| exchange()));
+    assert!(times[1..].iter().all(|time| *time < DELAY * 8), "{times:?}");
+}
+
+/// A broadcast counts once, so one message and three rotations are ten frames.
+#[test]
+fn the_token_stops_soon_after_a_lone_message_unless_the_operator_sets_a_count() {
+    for (count, frames) in [(None, 10..=12), (Some(30), 90..=100)] {
+        let mut cluster = ring(3);
+        let totem = TotemConfig::derive(&TotemOptions { seqno_unchanged_const: count, ..TotemOptions::default() }, 1);
+        for id in 1..=3 {
+            let config = NodeConfig { totem, ..cluster.nodes[&id].config().clone() };
+            let (now, node) = (cluster.now, cluster.nodes.get_mut(&id).expect("it runs"));
+            node.shared.ring.reconfigure(&config, now);
+        }
+        write_serially(&mut cluster, 3, Span::from_millis(50));
+        let before = cluster.sent;
+        write_serially(&mut cluster, 10, Span::from_millis(50));
+        assert!(frames.contains(&((cluster.sent - before) / 10)), "{count:?}: {}", cluster.sent - before);
+    }
+}
+
+/// Node 1 would need a hold cancel and two hops to get the token from node 2.
+#[test]
+fn the_token_circulates_while_nodes_take_turns_after_short_pauses() {
+    let mut cluster = ring(3);
+    let mut turn = |nth: u64| {
+        cluster.run_for(Span::from_millis(3) + STEP * (7 * nth));
+        let sender = 1 + nth as u32 % 2;
+        latency(&mut cluster, sender, sender).0
+    };
+    let waits = Vec::from_iter((0..66).map(&mut turn));
+    assert!(waits[6..].iter().sum::<u64>() / 60 < 2 * DELAY.0, "{waits:?}");
 }

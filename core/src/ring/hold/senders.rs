@@ -1,0 +1,104 @@
+//! Tracks which members send, to predict the next sender.
+//!
+//! The member that ends one idle period is the most likely to end the next: it writes alone, or its requests make the
+//! others answer. It therefore becomes the *holder*, and its next message leaves at once. Any other member must first ask
+//! for the token, which takes longer than waiting for a token that circulates. So if other members have lately taken
+//! over after short pauses, the token circulates during such a pause instead.
+
+use evensong_proto::ids::NodeId;
+
+use super::pauses::{Pauses, ENDLESS};
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+
+/// The senders of the ring's latest frames.
+#[derive(Debug, Default)]
+pub(super) struct Senders {
+    /// The newest frame and its sender.
+    newest: Option<(Seq, NodeId)>,
+    /// When that frame was sent or received.
+    active_at: Instant,
+    /// How often the sender has changed since this node's last visit. The first frame counts as a change.
+    turns: u32,
+    /// If the ring has been idle since the newest frame, the member that held the token.
+    idle_at: Option<NodeId>,
+    /// The idle periods. Those that the holder itself ended count as endless.
+    handovers: Pauses,
+}
+
+impl Senders {
+    /// Records the frames of `sender` up to `seq`, and returns whether they are the newest.
+    #[inline]
+    pub fn on_frames(&mut self, sender: NodeId, seq: Seq, now: Instant) -> bool {
+        if self.newest.is_some_and(|(newest, _)| seq.is_up_to(newest)) {
+            return false;
+        }
+        if let Some(holder) = self.idle_at.take() {
+            self.handovers.record(if sender == holder { ENDLESS } else { now.since(self.active_at) });
+        }
+        self.turns = self.turns.saturating_add(u32::from(self.turns == 0 || self.last() != Some(sender)));
+        (self.newest, self.active_at) = (Some((seq, sender)), now);
+        true
+    }
+
+    /// The token leaves this node.
+    pub fn on_forward(&mut self) {
+        self.turns = 0;
+    }
+
+    pub fn on_idle(&mut self, holder: NodeId) {
+        self.idle_at = Some(holder);
+    }
+
+    /// Whether the next frame ends an idle period.
+    pub fn has_idled(&self) -> bool {
+        self.idle_at.is_some()
+    }
+
+    /// The sender of the newest frame.
+    #[inline]
+    pub fn last(&self) -> Option<NodeId> {
+        self.newest.map(|(_, node)| node)
+    }
+
+    /// The member at which the token may rest for more than a hop: the last sender, unless it follows another one in
+    /// the current rotation.
+    #[inline]
+    pub fn lone(&self) -> Option<NodeId> {
+        self.last().filter(|_| self.turns <= 1)
+    }
+
+    /// Whether a member other than the holder is likely to send before the ring has paused for `time`.
+    pub fn expect_handover(&self, time: Span) -> bool {
+        self.handovers.expected_within(time).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_retransmitted_frame_does_not_change_the_last_sender() {
+        let mut senders = Senders::default();
+        let is_newest = [(1, u32::MAX), (2, 3), (1, 2), (2, 3)]
+            .map(|(node, seq)| senders.on_frames(NodeId(node), Seq(seq), Instant(0)));
+        assert_eq!((is_newest, senders.last(), senders.lone()), ([true, true, false, false], Some(NodeId(2)), None));
+        senders.on_forward();
+        assert_eq!(senders.lone(), Some(NodeId(2)));
+    }
+
+    #[test]
+    fn only_members_that_take_turns_make_a_handover_likely() {
+        let expects = |nodes: [u32; 5], time: u64| {
+            let mut senders = Senders::default();
+            for (node, nth) in nodes.into_iter().zip(1..) {
+                senders.on_frames(NodeId(node), Seq(nth), Instant(10 * u64::from(nth)));
+                senders.on_idle(NodeId(node));
+            }
+            senders.expect_handover(Span(time))
+        };
+        assert!(expects([1, 2, 1, 2, 1], 10));
+        assert!(!expects([1, 2, 1, 2, 1], 9) && !expects([1, 2, 2, 2, 2], 10));
+    }
+}
