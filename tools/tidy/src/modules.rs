@@ -10,7 +10,7 @@ use crate::references::References;
 /// An order has one string for each layer, lowest first. A module may import from lower layers. Within a layer, modules
 /// that are joined by `+` may import each other, and those separated by a space may not.
 const ORDERS: &[(&str, &[&str], &[&str])] =
-    &[("core", &[], CORE), ("core", &["service", "saf"], SAF), ("daemon", &[], DAEMON)];
+    &[("core", &[], CORE), ("core", &["ring"], RING), ("core", &["service", "saf"], SAF), ("daemon", &[], DAEMON)];
 
 const CORE: &[&str] = &[
     "time+seq+run+flight containment",
@@ -22,6 +22,14 @@ const CORE: &[&str] = &[
     "ring sync service knet",
     "flow",
     "node",
+];
+const RING: &[&str] = &[
+    "mutation number terms timer queue frame_size rate_limit congestion",
+    "env relay",
+    "notices outbox detector deferral hold token_sender",
+    "ordering",
+    "send_policy membership",
+    "tests",
 ];
 const SAF: &[&str] = &[
     "id timer data memory rule backlog matching clm",
