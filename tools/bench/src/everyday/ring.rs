@@ -95,6 +95,9 @@ impl<'a> Ring<'a> {
         };
         let trace = Trace(lines.into_iter().map(parse).collect::<Result<_, _>>()?);
         trace.check()?;
+        if self.switch.has_overflowed() {
+            return Err("the lab's switch was full, so the result would include its losses".to_owned());
+        }
         Ok(case.values(&trace, packets))
     }
 }

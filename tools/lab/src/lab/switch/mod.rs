@@ -54,6 +54,7 @@ pub struct Switch {
 struct Shared {
     is_dropped: AtomicBool,
     packets: AtomicU64,
+    has_overflowed: AtomicBool,
 }
 
 impl Switch {
@@ -66,7 +67,7 @@ impl Switch {
         let theirs = shared.clone();
         let thread = std::thread::spawn(move || {
             let dice = Dice(std::process::id().into());
-            Forwarder { ports: &ports, route, losses, dice, in_transit: VecDeque::new(), latest: Instant::now() }
+            Forwarder { ports: &ports, route, losses, dice, in_transit: VecDeque::new(), latest: BTreeMap::new() }
                 .run(&theirs);
         });
         Switch { shared, thread }
@@ -75,6 +76,11 @@ impl Switch {
     /// The number of packets that the nodes have sent so far. Each packet of a GSO batch counts.
     pub fn packets(&self) -> u64 {
         self.shared.packets.load(Ordering::Relaxed)
+    }
+
+    /// Whether the switch has been full at some time, and so may have dropped frames that it should have carried.
+    pub fn has_overflowed(&self) -> bool {
+        self.shared.has_overflowed.load(Ordering::Relaxed)
     }
 }
 
@@ -100,8 +106,8 @@ struct Forwarder<'a, R> {
     dice: Dice,
     /// Sorted by arrival. Frames with equal times are in the order in which they were sent.
     in_transit: VecDeque<Transit<'a>>,
-    /// The last time that was passed to `route`.
-    latest: Instant,
+    /// For each sending node, the last time that was passed to `route`.
+    latest: BTreeMap<usize, Instant>,
 }
 
 impl<'a, R: FnMut(Packet, Instant) -> Option<Passage>> Forwarder<'a, R> {
@@ -127,6 +133,7 @@ impl<'a, R: FnMut(Packet, Instant) -> Option<Passage>> Forwarder<'a, R> {
                     shared.packets.fetch_add(frame.packets.into(), Ordering::Relaxed);
                     self.admit(from, Rc::new(frame), now.checked_sub(age).unwrap_or(now));
                 }
+                shared.has_overflowed.fetch_or(self.in_transit.len() >= CAPACITY, Ordering::Relaxed);
             }
             self.deliver(Instant::now());
         }
@@ -134,8 +141,8 @@ impl<'a, R: FnMut(Packet, Instant) -> Option<Passage>> Forwarder<'a, R> {
 
     /// Routes a frame to each port that it is addressed to.
     fn admit(&mut self, from: &Port, frame: Rc<Frame>, sent: Instant) {
-        // Time must not run backwards for `route`, or it would reorder packets.
-        self.latest = self.latest.max(sent);
+        // A node's times must not run backwards, or `route` would reorder its packets.
+        let sent = *self.latest.entry(from.node).and_modify(|latest| *latest = sent.max(*latest)).or_insert(sent);
         let destination = frame.destination();
         let is_multicast = destination[0] & 1 == 1;
         for to in self.ports {
@@ -143,12 +150,12 @@ impl<'a, R: FnMut(Packet, Instant) -> Option<Passage>> Forwarder<'a, R> {
                 continue;
             }
             let packet = Packet { from: from.node, to: to.node, link: to.link, bytes: frame.bytes };
-            let Some(passage) = (self.route)(packet, self.latest) else { continue };
+            let Some(passage) = (self.route)(packet, sent) else { continue };
             if self.in_transit.len() >= CAPACITY {
                 continue;
             }
             for delay in [Some(passage.delay), passage.duplicate].into_iter().flatten() {
-                let arrival = self.latest + passage.wait + delay;
+                let arrival = sent + passage.wait + delay;
                 self.enqueue(Transit { arrival, from: from.node, to, frame: frame.clone() });
             }
         }
