@@ -71,6 +71,8 @@ pub struct TokenHold {
     others_sent: bool,
     /// The *idle count*: the visits since `seq` last grew.
     seq_unchanged: u32,
+    /// How often in a row the token has left this node with its aru at its sequence number.
+    aru_at_seq: u32,
     /// Whether the ring is idle, so that the token may be held.
     idle: bool,
     /// True if the ring was idle or nearly idle at the last visit. A hold cancel does not clear this.
@@ -160,7 +162,9 @@ impl TokenHold {
         // The holder's idle count may be one ahead of another member's, and that member must know of a hold in order to
         // cancel it. So every member except the holder adds one to its own count.
         let (visits, idle_after) = (self.seq_unchanged.saturating_add(u32::from(!is_holder)), idle_after(env));
-        self.idle = visits > idle_after && view.operational && visit.complete;
+        // For the same reason, the holder waits until the visits of all others have been complete.
+        let is_known = !is_holder || self.aru_at_seq > IDLE_ROTATIONS_MIN;
+        self.idle = visits > idle_after && view.operational && visit.complete && is_known;
         self.was_idle = self.seq_unchanged > 0 && visits >= idle_after;
         if self.idle {
             self.senders.on_idle(holder);
@@ -198,6 +202,7 @@ impl TokenHold {
             if env.features.sender_hold {
                 token.rested = token.rested.wrapping_add((rested.0 / 1000) as u32);
             }
+            self.aru_at_seq = if token.aru == token.seq { self.aru_at_seq.saturating_add(1) } else { 0 };
             self.wanted = false;
             self.senders.on_forward();
             return Some(token);

@@ -133,3 +133,22 @@ fn the_token_circulates_while_nodes_take_turns_after_short_pauses() {
     let waits = Vec::from_iter((0..66).map(&mut turn));
     assert!(waits[6..].iter().sum::<u64>() / 60 < 2 * DELAY.0, "{waits:?}");
 }
+
+fn tokens_resent(cluster: &Cluster) -> u64 {
+    cluster.nodes.values().map(|node| node.ring_counters().token_resent).sum()
+}
+
+/// The holder is the first to learn that the repaired frame has arrived everywhere.
+#[test]
+fn a_hold_after_a_repaired_frame_is_not_taken_for_a_lost_token() {
+    for (holder, loser) in [(1, 5), (2, 5), (4, 2)] {
+        let mut cluster = ring(5);
+        latency(&mut cluster, holder, holder);
+        for _ in 0..30 {
+            cluster.run(70);
+            cluster.mcast(holder, b"lost", Guarantee::Agreed);
+            cluster.wire.retain(|(_, to, frame)| *to != loser || frame[3] != FrameType::Mcast as u8);
+        }
+        assert_eq!(tokens_resent(&cluster), 0, "node {holder} holds the token");
+    }
+}
