@@ -161,7 +161,8 @@ impl TokenHold {
         }
         // The holder's idle count may be one ahead of another member's, and that member must know of a hold in order to
         // cancel it. So every member except the holder adds one to its own count.
-        let (visits, idle_after) = (self.seq_unchanged.saturating_add(u32::from(!is_holder)), idle_after(env));
+        let visits = self.seq_unchanged.saturating_add(u32::from(!is_holder));
+        let idle_after = idle_after(is_holder, env);
         // For the same reason, the holder waits until the visits of all others have been complete.
         let is_known = !is_holder || self.aru_at_seq > IDLE_ROTATIONS_MIN;
         self.idle = visits > idle_after && view.operational && visit.complete && is_known;
@@ -286,13 +287,11 @@ impl TokenHold {
 impl TokenHold {
     /// Whether a queued message needs a cancel because the token may be held.
     ///
-    /// A hold is assumed one visit early, since the nodes' idle counts differ. A node that sets `seqno_unchanged_const`
-    /// also allows for a holder that does not. corosync counts duplicate tokens too, so its count may be ahead by any
-    /// number. On a ring with corosync, any late token may therefore be a held one.
+    /// A hold is assumed one visit early, since the nodes' idle counts differ. corosync counts duplicate tokens too,
+    /// so its count may be ahead by any number. On a ring with corosync, any late token may therefore be a held one.
     #[inline]
     pub fn may_be_held(&self, token_late: bool, env: &Env) -> bool {
-        let earliest = if env.features.sender_hold { IDLE_ROTATIONS_MIN } else { u32::MAX };
-        let is_due = self.seq_unchanged.saturating_add(2) > env.config.seqno_unchanged_const.min(earliest);
+        let is_due = self.seq_unchanged.saturating_add(2) > idle_after(false, env);
         self.held.is_none() && !self.requested && (is_due || token_late && !env.features.all_evensong)
     }
 
@@ -346,10 +345,11 @@ impl TokenHold {
     }
 }
 
-/// The rotations without a new frame after which the ring is idle.
-fn idle_after(env: &Env) -> u32 {
-    match env.features.sender_hold && env.config.may_hold_early {
-        true => IDLE_ROTATIONS_MIN,
+/// The rotations without a new frame after which the ring is idle. A configured count binds only the holder, because
+/// another member cannot know whether the holder has one too.
+fn idle_after(is_holder: bool, env: &Env) -> u32 {
+    match env.features.sender_hold && (env.config.may_hold_early || !is_holder) {
+        true => IDLE_ROTATIONS_MIN.min(env.config.seqno_unchanged_const),
         false => env.config.seqno_unchanged_const,
     }
 }

@@ -152,3 +152,13 @@ fn a_hold_after_a_repaired_frame_is_not_taken_for_a_lost_token() {
         assert_eq!(tokens_resent(&cluster), 0, "node {holder} holds the token");
     }
 }
+
+#[test]
+fn a_node_that_sets_a_count_expects_the_hold_of_a_node_that_does_not() {
+    let mut cluster = ring(3);
+    let totem = TotemConfig::derive(&TotemOptions { seqno_unchanged_const: Some(30), ..TotemOptions::default() }, 1);
+    let config = NodeConfig { totem, ..cluster.nodes[&3].config().clone() };
+    cluster.nodes.get_mut(&3).expect("it runs").shared.ring.reconfigure(&config, cluster.now);
+    write_serially(&mut cluster, 2, Span::from_millis(3000));
+    assert_eq!(tokens_resent(&cluster), 0);
+}
