@@ -91,6 +91,11 @@ impl Candidacy {
             .map(|(since, _)| now.since(since))
     }
 
+    /// For how long the node has been answering, short gaps included; `None` without contact.
+    pub fn answering(&self, now: Instant) -> Option<Span> {
+        self.contact(now).map(|_| now.since(self.awoke))
+    }
+
     /// Whether the node is in contact and its latest status has `flag`.
     pub fn says(&self, flag: u16, now: Instant) -> bool {
         self.flags & flag != 0 && self.contact(now).is_some()

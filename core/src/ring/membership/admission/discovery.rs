@@ -42,7 +42,7 @@ impl Membership {
         let reached = [&found[..], &self.members].concat();
         let is_tie = self.rule.with_any_tie_holder().could_be_quorate(&reached) && !self.rule.is_majority(reached);
         let knows_the_latest_ring = found.iter().any(|node| self.peers[*node].candidacy.says(flag::QUORATE, now));
-        let newest = found.iter().filter_map(|node| self.peers[*node].candidacy.contact(now)).min();
+        let newest = found.iter().filter_map(|node| self.peers[*node].candidacy.answering(now)).min();
         newest.filter(|_| is_tie && !knows_the_latest_ring).map_or(Span::ZERO, |contact| time - contact)
     }
 }
