@@ -4,9 +4,8 @@
 //! the senders' recent pauses and from the measured rotation:
 //!
 //! - It *rests* at a node whose next message is due within a few rotations ([`rest`]).
-//! - Otherwise it circulates until all members have all frames. The ring is then *idle*, and the member that ended
-//!   the previous idle period *holds* the token for `totem.hold` at a time, unless another one is expected to send soon
-//!   ([`senders`]).
+//! - Otherwise it circulates until all members have all frames. The ring is then *idle*, and the likely next sender
+//!   *holds* the token for `totem.hold` at a time, unless another member is expected to send soon ([`senders`]).
 //!
 //! A member with a message ends either wait with a hold cancel. If a member lacks the capability `SENDER_HOLD`, the
 //! representative holds the token after `seqno_unchanged_const` rotations, as in corosync, and no rest exceeds one hop.
@@ -132,8 +131,8 @@ impl TokenHold {
     /// Records that this node has sent this number of `frames` together, and now has this `token`.
     pub fn on_sent(&mut self, frames: u32, token: &mut Token, env: &Env) {
         if std::mem::replace(&mut self.seq, token.seq) != token.seq {
-            if self.senders.has_idled() && env.features.sender_hold {
-                token.holder = if token.ring.rep == env.me { NodeId(0) } else { env.me };
+            if let Some(again) = self.senders.starts_again(env.me).filter(|_| env.features.sender_hold) {
+                token.holder = if again && token.ring.rep != env.me { env.me } else { NodeId(0) };
             }
             self.seq_unchanged = 0;
             self.senders.on_frames(env.me, token.seq, env.now);

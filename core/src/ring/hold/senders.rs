@@ -1,9 +1,11 @@
 //! Tracks which members send, to predict the next sender.
 //!
-//! The member that ends one idle period is the most likely to end the next: it writes alone, or its requests make the
-//! others answer. It therefore becomes the *holder*, and its next message leaves at once. Any other member must first ask
-//! for the token, which takes longer than waiting for a token that circulates. So if other members have lately taken
-//! over after short pauses, the token circulates during such a pause instead.
+//! A member that ends two idle periods in a row is likely to end the next: it writes alone, or its requests make the
+//! others answer. It therefore becomes the *holder*, and its next message leaves at once. While members take turns, the
+//! representative holds the token, as in corosync.
+//!
+//! A member other than the holder must ask for the token, which takes longer than waiting for one that circulates. So
+//! if such members have lately sent after short pauses, the token circulates during such a pause instead.
 
 use evensong_proto::ids::NodeId;
 
@@ -22,6 +24,8 @@ pub(super) struct Senders {
     turns: u32,
     /// If the ring has been idle since the newest frame, the member that held the token.
     idle_at: Option<NodeId>,
+    /// The member that ended the last idle period.
+    starter: Option<NodeId>,
     /// The idle periods. Those that the holder itself ended count as endless.
     handovers: Pauses,
 }
@@ -35,6 +39,7 @@ impl Senders {
         }
         if let Some(holder) = self.idle_at.take() {
             self.handovers.record(if sender == holder { ENDLESS } else { now.since(self.active_at) });
+            self.starter = Some(sender);
         }
         self.turns = self.turns.saturating_add(u32::from(self.turns == 0 || self.last() != Some(sender)));
         (self.newest, self.active_at) = (Some((seq, sender)), now);
@@ -50,9 +55,9 @@ impl Senders {
         self.idle_at = Some(holder);
     }
 
-    /// Whether the next frame ends an idle period.
-    pub fn has_idled(&self) -> bool {
-        self.idle_at.is_some()
+    /// If the next frame of `sender` ends an idle period, returns whether that member ended the previous one too.
+    pub fn starts_again(&self, sender: NodeId) -> Option<bool> {
+        self.idle_at.map(|_| self.starter == Some(sender))
     }
 
     /// The sender of the newest frame.

@@ -100,7 +100,19 @@ fn the_token_of_an_idle_ring_waits_at_the_node_that_asks() {
     };
     // The token takes six hops, and the answer one.
     let times = Vec::from_iter((0..8).map(|_| exchange()));
-    assert!(times[1..].iter().all(|time| *time < DELAY * 8), "{times:?}");
+    assert!(times[2..].iter().all(|time| *time < DELAY * 8), "{times:?}");
+}
+
+/// If the token waited at the previous sender, node 1 would need a hold cancel and seven hops.
+#[test]
+fn the_representative_holds_the_token_while_nodes_take_turns_after_long_pauses() {
+    let mut cluster = ring(8);
+    let mut turn = |sender: u32| {
+        cluster.run(333);
+        latency(&mut cluster, sender, sender)
+    };
+    let waits = [1, 2, 1, 2, 1, 2].map(&mut turn);
+    assert!(waits[2..].iter().all(|wait| *wait < DELAY * 3), "{waits:?}");
 }
 
 /// A broadcast counts once, so one message and three rotations are ten frames.
@@ -121,13 +133,13 @@ fn the_token_stops_soon_after_a_lone_message_unless_the_operator_sets_a_count() 
     }
 }
 
-/// Node 1 would need a hold cancel and two hops to get the token from node 2.
+/// Node 3 would need a hold cancel and two hops to get the token from node 1.
 #[test]
 fn the_token_circulates_while_nodes_take_turns_after_short_pauses() {
     let mut cluster = ring(3);
     let mut turn = |nth: u64| {
         cluster.run_for(Span::from_millis(3) + STEP * (7 * nth));
-        let sender = 1 + nth as u32 % 2;
+        let sender = 2 + nth as u32 % 2;
         latency(&mut cluster, sender, sender).0
     };
     let waits = Vec::from_iter((0..66).map(&mut turn));
