@@ -76,9 +76,9 @@ pub struct TokenHold {
     idle: bool,
     /// True if the ring was idle or nearly idle at the last visit. A hold cancel does not clear this.
     was_idle: bool,
-    /// Whether this node has cancelled a hold since its last visit or, as the holder on a large ring, has received a
+    /// When this node has cancelled a hold since its last visit or, as the holder on a large ring, has received a
     /// cancel.
-    requested: bool,
+    requested: Option<Instant>,
     /// The member to which this node has sent a hold cancel since its last visit, or `ALL`.
     asked: Option<NodeId>,
     /// Whether another member has sent a hold cancel since the token last left this node.
@@ -154,7 +154,7 @@ impl TokenHold {
         self.named_holder = Some(token.holder).filter(|node| env.features.sender_hold && view.members.contains(node));
         let holder = self.holder(view.ring);
         let is_holder = holder == env.me;
-        (self.requested, self.asked) = (false, None);
+        (self.requested, self.asked) = (None, None);
         if self.others_sent && self.senders.last() != Some(env.me) {
             self.rest.on_cue(Cue::Other, env.now);
         }
@@ -291,11 +291,11 @@ impl TokenHold {
     #[inline]
     pub fn may_be_held(&self, token_late: bool, env: &Env) -> bool {
         let is_due = self.seq_unchanged.saturating_add(2) > idle_after(false, env);
-        self.held.is_none() && !self.requested && (is_due || token_late && !env.features.all_evensong)
+        self.held.is_none() && self.requested.is_none() && (is_due || token_late && !env.features.all_evensong)
     }
 
     pub fn cancel_hold(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
-        (self.requested, self.idle) = (true, false);
+        (self.requested, self.idle) = (Some(env.now), false);
         // On a large ring, the cancel goes only to the holder. The other members need it only if the token is lost, to
         // reset their retransmit backoff. `repeat_cancel` sends it to them in that case.
         self.ask(if env.is_large() { self.holder(ring) } else { ALL }, ring, env, outputs);
@@ -318,13 +318,16 @@ impl TokenHold {
     }
 
     /// Repeats the hold cancel after the token was retransmitted, since its holder may have missed the cancel.
-    /// `queued` is true if messages are waiting.
+    /// `queued` is true if messages are waiting. After `token_retransmit`, any hold has ended by itself, and further
+    /// cancels would only compete with the token on a narrow path.
     ///
     /// On a large ring, only the holder repeats it to all members. If every waiting member did, a late token would
     /// cause traffic that grows with the square of their number, and that traffic would delay the token further.
     pub fn repeat_cancel(&mut self, queued: bool, ring: RingId, env: &Env, outputs: &mut Outputs) {
-        self.requested |= queued && self.may_be_held(true, env);
-        if self.requested {
+        if queued && self.may_be_held(true, env) {
+            self.requested = Some(env.now);
+        }
+        if self.requested.is_some_and(|at| env.now.since(at) <= env.config.token_retransmit) {
             let holder = self.holder(ring);
             self.ask(if env.is_large() && holder != env.me { holder } else { ALL }, ring, env, outputs);
         }
@@ -339,7 +342,10 @@ impl TokenHold {
             self.seq_unchanged = 0;
         }
         self.wanted = true;
-        let must_pass_on = is_holder && env.is_large() && !std::mem::replace(&mut self.requested, true);
+        let must_pass_on = is_holder && env.is_large() && self.requested.is_none();
+        if must_pass_on {
+            self.requested = Some(env.now);
+        }
         std::mem::take(&mut self.idle) || must_pass_on
     }
 }
