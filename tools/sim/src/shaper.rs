@@ -69,6 +69,11 @@ impl Shaper {
         self.shape.is_none() && self.frames.is_empty()
     }
 
+    /// The bytes in the queue.
+    pub fn queued_bytes(&self) -> u64 {
+        self.bytes
+    }
+
     /// Queues or drops a frame. If it is now at the head, returns when it departs.
     pub fn push(&mut self, queued: Queued, now: u64) -> Option<u64> {
         if self.shape.is_some_and(|shape| self.bytes + queued.wire_bytes() > shape.queue) {

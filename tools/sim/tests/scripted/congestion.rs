@@ -121,6 +121,25 @@ fn outlasting_the_queues(mut options: Options) -> Options {
     options
 }
 
+/// Postpones the change of `slowing_down` until the longest queue on that side has this `percent` of its peak. What a
+/// slower link does depends on the part of a visit that is still queued, and any part may be at a fixed time.
+fn with_queued(percent: u64, mut options: Options) -> Options {
+    let change = options.shapes.pop().expect("a change");
+    let mut world = Scenario::loaded(options.clone(), 50).world;
+    let mut queued = |at: u64| {
+        world.run_until(at);
+        let shapers =
+            world.hosts.iter().map(|host| if change.side == Side::Uplink { &host.uplink } else { &host.port });
+        (at, shapers.map(|shaper| shaper.queued_bytes()).max().expect("a host"))
+    };
+    let samples = Vec::from_iter((1..1000).map(|step| queued(change.at + step * 10_000)));
+    let (peak_at, peak) = *samples[..500].iter().max_by_key(|(_, bytes)| *bytes).expect("samples");
+    let (at, _) =
+        *samples.iter().find(|(at, bytes)| *at >= peak_at && 100 * bytes <= percent * peak).expect("the queue drains");
+    options.shapes.push(Reshape { at, ..change });
+    options
+}
+
 #[test]
 fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
     for side in [Side::Uplink, Side::Port] {
@@ -144,7 +163,7 @@ fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_sta
         (options.totem.token, options.totem.token_coefficient) = (Some(token), Some(0));
         (options.totem.failure_timeout, options.steady) = (Some(1000), stays);
         let options = if knet { over_knet(options, KnetOptions::new(1)) } else { options };
-        let scenario = Scenario::loaded(options, u64::from(token) * 22 / 10 + 500);
+        let scenario = Scenario::loaded(with_queued(67, options), u64::from(token) * 22 / 10 + 500);
         assert_eq!(scenario.world.checker.most_removals() == 0, stays, "{mbit} Mbit/s");
         assert_eq!(scenario.members(1).len(), if stays { 3 } else { 2 }, "{mbit} Mbit/s");
     }
@@ -154,7 +173,7 @@ fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_sta
 fn a_queue_that_outlasts_the_lease_breaks_the_ring_safely() {
     for side in [Side::Uplink, Side::Port] {
         let options = Options { steady: false, ..slowing_down(3, all_links(side, 1, DEEP_KB)) };
-        let mut scenario = Scenario::loaded(options, 30_000);
+        let mut scenario = Scenario::loaded(with_queued(100, options), 30_000);
         assert!(scenario.world.checker.most_removals() > 0, "{side:?}");
         scenario.world.quiet = true;
         scenario.wait_for_one_ring(120_000);
@@ -194,7 +213,7 @@ fn a_knet_link_that_suddenly_slows_down_keeps_the_ring() {
 fn a_node_that_is_cut_off_while_a_visit_drains_notices_within_the_failure_timeout() {
     let mut options = Options { steady: false, ..slowing_down(1, all_links(Side::Uplink, 1, DEEP_KB)) };
     (options.totem.token, options.totem.failure_timeout) = (Some(1000), Some(4000));
-    let mut scenario = Scenario::loaded(options, 2500);
+    let mut scenario = Scenario::loaded(with_queued(67, options), 2500);
     assert_eq!(Totals::of(&scenario.world).token_losses, 0);
     scenario.part(&[&[0], &[1, 2]]);
     scenario.run(1600);
