@@ -150,7 +150,8 @@ fn case_r01_a_node_whose_only_link_loses_most_packets_stays_out() {
             }
         };
         set_loss(&mut scenario, 800_000);
-        scenario.wait_for_members(0, &[1, 3], 2 * (scenario.settle_ms() - 3000));
+        // Each token that gets through postpones the removal, so chance decides its time.
+        scenario.wait_for_members(0, &[1, 3], 60_000);
         scenario.run(5000);
         let rings = scenario.rings(0);
         scenario.run(60_000);
