@@ -11,6 +11,9 @@ use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::flag;
 
+/// knet pings a peer without a link at least this often, however long the ping interval is.
+const LINK_SEARCH: Span = Span::from_millis(1000);
+
 /// How long this node looks for the others.
 #[derive(Debug, Default)]
 pub struct Discovery {
@@ -27,7 +30,7 @@ impl Discovery {
         let knet = env.config.failure.filter(|_| env.data_path.is_knet());
         let ping_interval = knet.map_or(Span::ZERO, |FailureConfig { link_up: (interval, _), .. }| interval);
         let must_wait = rule.tie_holders.is_some() && !self.has_had_quorum;
-        self.time = if must_wait { ping_interval.max(env.config.merge * 3 / 2) } else { Span::ZERO };
+        self.time = if must_wait { ping_interval.min(LINK_SEARCH).max(env.config.merge * 3 / 2) } else { Span::ZERO };
     }
 }
 
