@@ -17,4 +17,4 @@ echo '== evensong status on node 1:'
 # Exit status 3 means degraded, which is expected with a dead node.
 evensong status || [ $? = 3 ]
 echo
-echo "To keep a sandbox running: ${evensong#"$PWD"/} sandbox. To program against it, see docs/TUTORIAL.md."
+echo "To keep a sandbox running: ${evensong#"$PWD"/} sandbox. To program against it, see docs/programming/TUTORIAL.md."

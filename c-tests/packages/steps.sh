@@ -5,7 +5,7 @@ step() {
 	echo "$scenario: $1" >&3
 }
 
-# manual PAGE HEADING [N]: prints a script that runs the Nth indented code block under that heading of docs/PAGE.md.
+# manual PAGE HEADING [N]: prints a script that runs the Nth indented code block under that heading of docs/*/PAGE.md.
 # The script starts in /mnt, where the containers find the packages.
 manual() {
 	echo 'cd /mnt'
@@ -18,7 +18,7 @@ block() {
 		/^#+ / { inside = $0 == heading; count = 0 }
 		inside && /^    / { if (!indented++) count++; if (count == wanted) { print substr($0, 5); found = 1 }; next }
 		{ indented = 0 }
-		END { if (!found) { print "echo no such block in the manual; exit 1"; exit 1 } }' "docs/$1.md"
+		END { if (!found) { print "echo no such block in the manual; exit 1"; exit 1 } }' docs/*/"$1.md"
 }
 
 # The command to_evensong installs this build, and to_0_2_0 installs evensong 0.2.0. They run without standard input, so

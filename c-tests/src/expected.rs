@@ -2,7 +2,7 @@
 //!
 //! `NAME.txt` was recorded on corosync, or on evensong if the program runs only there. Where evensong differs from
 //! corosync on purpose, `NAME.differences` lists the difference. Its lines that begin with `#` name the row of
-//! docs/QUIRKS.md, and the other lines are the report of `text::difference`.
+//! docs/reference/QUIRKS.md, and the other lines are the report of `text::difference`.
 //!
 //! `EVENSONG_RECORD=1` writes the files instead of comparing. Review the result with `git diff`.
 

@@ -89,7 +89,7 @@ fn check(tool: &str, files: &[(&str, &str)], script: &str) {
 }
 
 #[test]
-fn case_u12_cc() {
+fn cc() {
     let build = "cc -Wl,--no-as-needed -o out/$name $name.c $(pkg-config --cflags --libs libcpg)";
     check("cc", &[], &format!("for name in plain qb; do {build}; done"));
 }
@@ -117,12 +117,12 @@ fn programs_link_after_libqb_is_removed() {
 }
 
 #[test]
-fn case_u12_cmake() {
+fn cmake() {
     check("cmake", &[("CMakeLists.txt", CMAKE)], "cmake -B out; cmake --build out");
 }
 
 #[test]
-fn case_api_1_cmake_with_only_the_library_names() {
+fn cmake_with_only_the_library_names() {
     check("cmake", &[("CMakeLists.txt", CMAKE_LIBRARIES)], "cmake -B out; cmake --build out");
 }
 
@@ -140,7 +140,7 @@ fn cmake_links_with_mold() {
 /// Passing `libdir` with `-L` imitates an installation in one of the linker's default directories. Without the
 /// other `-L` options mold does not find libqb by itself, so its row adds `-lqb`.
 #[test]
-fn case_api_1_every_linker_finds_the_libraries_in_libdir() {
+fn every_linker_finds_the_libraries_in_libdir() {
     let flags = "-L$(pkg-config --variable=libdir libcpg) $(pkg-config --cflags --libs-only-l libcpg)";
     for (tool, linker, libqb) in [
         ("cc", "-fuse-ld=bfd", ""),
@@ -154,7 +154,7 @@ fn case_api_1_every_linker_finds_the_libraries_in_libdir() {
 }
 
 #[test]
-fn case_api_1_every_package_links_with_only_its_libdir() {
+fn every_package_links_with_only_its_libdir() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let script = r#"echo 'int main(void) { return 0; }' | cc -c -x c -o main.o -
         for package in $(find "$LIBDIR" -name '*.pc'); do
@@ -172,12 +172,12 @@ fn case_api_1_every_package_links_with_only_its_libdir() {
 }
 
 #[test]
-fn case_u12_meson() {
+fn meson() {
     check("meson", &[("meson.build", MESON)], "meson setup out; ninja -C out");
 }
 
 #[test]
-fn case_u12_cgo() {
+fn cgo() {
     let [plain, qb] = ["plain", "qb"].map(|name| GO.replace("NAME", name));
     let environment = "GOCACHE=$PWD/cache GOPATH=$PWD/go GO111MODULE=off CGO_ENABLED=1";
     let script = format!("for name in plain qb; do {environment} go build -o out/$name $name.go; done");

@@ -43,7 +43,7 @@ fn peak_resident(daemon: &Daemon, mut holds: impl FnMut() -> bool) -> u64 {
 }
 
 #[test]
-fn case_b09_timed_a_deaf_member_is_disconnected_and_the_others_get_every_message() {
+fn timed_a_deaf_member_is_disconnected_and_the_others_get_every_message() {
     c_tests::timed(life::STALL, || {
         const COUNT: u64 = 52_000; // Messages of 10 kB, about 500 MB in all.
         let daemon = with_medium_backlogs();
@@ -81,7 +81,7 @@ fn case_b09_timed_a_deaf_member_is_disconnected_and_the_others_get_every_message
 }
 
 #[test]
-fn case_b09_a_member_that_pauses_too_long_gets_a_gapless_prefix_and_then_an_error() {
+fn a_member_that_pauses_too_long_gets_a_gapless_prefix_and_then_an_error() {
     let daemon = with_medium_backlogs();
     let mut sleeper = member(&daemon, &["held", "quiet=1"]);
     assert!(sleeper.signal(Signal::SIGSTOP));

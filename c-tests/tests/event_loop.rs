@@ -42,7 +42,7 @@ fn timed_no_iteration_takes_a_tenth_of_the_token_timeout() {
             "delete",
         );
         for transport in ["knet", "udpu"] {
-            case_c01_interface_events_while_the_kernel_holds_its_lock(transport);
+            interface_events_while_the_kernel_holds_its_lock(transport);
         }
     });
 }
@@ -115,7 +115,7 @@ fn heavy_use(before: &str, after: &str) {
     after.split(' ').for_each(run);
 }
 
-fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
+fn interface_events_while_the_kernel_holds_its_lock(transport: &str) {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().transport(transport).token(TOKEN_MS).realtime());
     let shim = compile_as(&source("lab/slow_netlink.c"), "preload", |cc| _ = cc.args(["-shared", "-fPIC", "-ldl"]));
@@ -144,7 +144,7 @@ fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
 }
 
 #[test]
-fn case_f12_unrelated_interfaces_start_no_mtu_search() {
+fn unrelated_interfaces_start_no_mtu_search() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().knet().token(TOKEN_MS));
     // Wait for the carrier of each node's own interface first. The kernel reports it up to a second late, and that

@@ -67,7 +67,7 @@ fn corosync_serves_a_program_built_against_it() {
 }
 
 #[test]
-fn case_a18_a_required_test_fails_instead_of_skipping() {
+fn a_required_test_fails_instead_of_skipping() {
     const CHILD: &str = "EVENSONG_TEST_SKIPS";
     if std::env::var_os(CHILD).is_some() {
         c_tests::skip!("as requested");
@@ -75,11 +75,12 @@ fn case_a18_a_required_test_fails_instead_of_skipping() {
     // A test binary exits with 101 if a test fails.
     for (required, status) in [("0", 0), ("1", 101)] {
         let log = tempfile::NamedTempFile::new().expect("a temporary file");
-        let child = Program::new(std::env::current_exe().expect("this test")).arg("case_a18").env(CHILD, "1");
+        let child =
+            Program::new(std::env::current_exe().expect("this test")).arg("a_required_test_fails").env(CHILD, "1");
         let done = child.env("EVENSONG_REQUIRE_ALL", required).env("EVENSONG_SKIP_LOG", log.path()).run();
         assert!(done.code() == Some(status) && done.stderr.contains("SKIPPED: as requested"), "{done:?}");
         let listed = std::fs::read_to_string(log.path()).expect("the list");
-        assert_eq!(listed, "as requested: case_a18_a_required_test_fails_instead_of_skipping\n");
+        assert_eq!(listed, "as requested: a_required_test_fails_instead_of_skipping\n");
     }
 }
 

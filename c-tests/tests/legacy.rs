@@ -177,7 +177,7 @@ fn an_invalid_release_is_refused_by_so2_and_so4() {
 }
 
 #[test]
-fn case_l08_a_crash_of_a_0_97_client_names_the_variable() {
+fn a_crash_of_a_0_97_client_names_the_variable() {
     let daemon = Daemon::start();
     // The test imitates a binary that was built with corosync's header of 0.97. Evensong's header of 0.97 would select
     // that release's ("early") callback signature automatically, so the client is built with the header of 1.4.
@@ -192,7 +192,7 @@ fn case_l08_a_crash_of_a_0_97_client_names_the_variable() {
 }
 
 #[test]
-fn case_d4_corosync_0_93_numbers_dispatch_flags_from_1() {
+fn corosync_0_93_numbers_dispatch_flags_from_1() {
     for (service, so2, variable) in [("evs", EVS[3], "EVENSONG_EVS2_RELEASE"), ("cpg", CPG[1], "EVENSONG_CPG2_RELEASE")]
     {
         let generation = Generation { number: 93, variable: Some((variable, "0.93")), ..so2 };

@@ -49,7 +49,7 @@ fn exercise(libdir: &Path, family: &str, generation: &Generation, option: &str) 
 }
 
 #[test]
-fn case_d8_archives_of_every_generation_work() {
+fn archives_of_every_generation_work() {
     for (family, generations) in &FAMILIES[..2] {
         generations.iter().for_each(|generation| exercise(&stage::lib(), family, generation, "-static"));
     }
@@ -79,7 +79,7 @@ fn object(family: &str, libdir: &Path, scratch: &Path) -> PathBuf {
 }
 
 #[test]
-fn case_d8_headers_link_only_with_a_library_of_their_abi() {
+fn headers_link_only_with_a_library_of_their_abi() {
     let scratch = tempfile::tempdir().expect("a temporary directory");
     for (family, generations) in FAMILIES {
         // Skip votequorum of 2.4.1: corosync 2.4's directory has the current votequorum header and library.
@@ -108,7 +108,7 @@ fn case_d8_headers_link_only_with_a_library_of_their_abi() {
 }
 
 #[test]
-fn case_d8_a_mismatch_names_its_cause() {
+fn a_mismatch_names_its_cause() {
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let (old, current) = (directory(&stage::lib(), &EVS[0]), stage::lib());
     for (headers, library, cause) in
@@ -125,7 +125,7 @@ fn case_d8_a_mismatch_names_its_cause() {
 
 /// This test covers linking with libqb installed. The static and 32-bit tests cover linking where there is no libqb.
 #[test]
-fn case_d7_libqb_is_linked_if_the_program_calls_it() {
+fn libqb_is_linked_if_the_program_calls_it() {
     if !Path::new("/usr/include/qb/qbutil.h").exists() {
         return corosync::skip_without_corosync("libqb's headers are not installed");
     }
@@ -139,7 +139,7 @@ fn case_d7_libqb_is_linked_if_the_program_calls_it() {
 
 #[test]
 #[ignore = "needs the 32-bit libraries: make test-lib32"]
-fn case_d5_32_bit_clients_of_older_generations() {
+fn bit_clients_of_older_generations() {
     for (family, generations) in FAMILIES {
         generations.iter().for_each(|generation| exercise(&stage::usr().join("lib32"), family, generation, "-m32"));
     }
@@ -147,7 +147,7 @@ fn case_d5_32_bit_clients_of_older_generations() {
 
 #[test]
 #[ignore = "needs the 32-bit libraries: make test-lib32"]
-fn case_a13_32_bit_clients_of_the_current_libraries() {
+fn bit_clients_of_the_current_libraries() {
     let libdir = stage::usr().join("lib32");
     let packages = "libcpg libcmap libcfg libsam libquorum libvotequorum libcorosync_common";
     let flags = pkg_config(&libdir, &format!("--cflags --libs {packages}"));

@@ -206,7 +206,7 @@ fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
 /// receives joins, even if another member cannot reach that node. During the cut, any ring with corosync therefore
 /// forms and breaks repeatedly.
 #[test]
-fn case_b30_a_broken_path_to_corosync_changes_the_ring_no_more_often_than_among_corosync_nodes() {
+fn a_broken_path_to_corosync_changes_the_ring_no_more_often_than_among_corosync_nodes() {
     let counts = std::thread::scope(|scope| {
         let rings = [[Evensong, Evensong, Corosync], [Corosync; 3]];
         let threads = rings.map(|engines| scope.spawn(move || configurations_during_a_cut(&engines)));

@@ -48,7 +48,7 @@ fn await_phrases(lab: &Lab, node: usize, phrases: &[Phrase]) {
 }
 
 #[test]
-fn case_ops_1_the_log_has_the_phrases_that_tools_search_for() {
+fn the_log_has_the_phrases_that_tools_search_for() {
     for engine in ENGINES {
         let Some(lab) = form(engine, Config::default().token(1000)) else { continue };
         await_phrases(&lab, 1, &START);
@@ -66,7 +66,7 @@ fn case_ops_1_the_log_has_the_phrases_that_tools_search_for() {
 /// Trento, SUSE's cluster checker, compares several of these keys with the recommended values, and crmsh derives
 /// fencing timeouts from them.
 #[test]
-fn case_ops_2_the_runtime_configuration_is_that_of_corosync() {
+fn the_runtime_configuration_is_that_of_corosync() {
     let config = Config::default().token(5000).totem("max_messages: 20").totem("window_size: 70").totem("join: 60");
     let keys =
         ENGINES.map(|engine| Some(form(engine, config.clone())?.node(1).tool("corosync-cmapctl runtime.config.")));
@@ -82,7 +82,7 @@ fn case_ops_2_the_runtime_configuration_is_that_of_corosync() {
 
 /// cts-lab and crm_report look for core files in the state directory.
 #[test]
-fn case_ops_11_a_daemon_in_the_foreground_changes_to_its_state_directory() {
+fn a_daemon_in_the_foreground_changes_to_its_state_directory() {
     for lab in ENGINES.into_iter().filter_map(|engine| form(engine, Config::default())) {
         let directory = std::fs::read_link(format!("/proc/{}/cwd", lab.node(1).pid())).expect("the daemon runs");
         assert!(directory.ends_with("var/lib/corosync"), "{}", directory.display());

@@ -27,7 +27,7 @@ fn packages_and_changelog_have_the_version_of_the_programs() {
 /// on corosync 3.1.9, and Debian's own corosync packages must stay installed to satisfy that dependency. So evensong's
 /// packages must not conflict with them or replace them.
 #[test]
-fn case_c03_the_packages_satisfy_clients_of_corosync_3_1_10() {
+fn the_packages_satisfy_clients_of_corosync_3_1_10() {
     assert_eq!(field("pkgconfig/corosync.pc", "Version:"), "3.1.10");
     assert_eq!(field("rpm/evensong.spec", "%global corosync_version"), "3.1.10");
     let control = read("debian/control");
@@ -38,7 +38,7 @@ fn case_c03_the_packages_satisfy_clients_of_corosync_3_1_10() {
 }
 
 #[test]
-fn case_ops_3_the_commands_and_pkg_config_name_one_version_of_corosync() {
+fn the_commands_and_pkg_config_name_one_version_of_corosync() {
     let version = field("pkgconfig/libcpg.pc", "Version:");
     for (command, option) in [("corosync", "-v"), ("corosync-quorumtool", "-V")] {
         let done = Program::new(stage::usr().join("sbin").join(command)).arg(option).run();
@@ -48,7 +48,7 @@ fn case_ops_3_the_commands_and_pkg_config_name_one_version_of_corosync() {
 }
 
 #[test]
-fn case_c06_every_linked_crate_has_its_licence_notice() {
+fn every_linked_crate_has_its_licence_notice() {
     let notices = fs::read_to_string(stage::usr().join("share/doc/evensong/licences/THIRD-PARTY")).expect("notices");
     let (commands, libraries) = (read("cmd/commands.tsv"), read("ffi/abi/libraries.tsv"));
     let rows = commands.lines().chain(libraries.lines()).filter(|row| !row.starts_with('#'));
@@ -73,7 +73,7 @@ fn shell(script: &str) -> String {
 }
 
 #[test]
-fn case_ops_13_a_missing_apt_hook_is_tolerated_but_a_failing_one_is_not() {
+fn a_missing_apt_hook_is_tolerated_but_a_failing_one_is_not() {
     let line = field("debian/apt/apt.conf", "DPkg::Pre-Install-Pkgs");
     let command = line.split('"').nth(1).expect("a command").replace("/usr/share/evensong", "$root");
     let status = format!("if {command}; then echo 0; else echo 1; fi");
@@ -82,7 +82,7 @@ fn case_ops_13_a_missing_apt_hook_is_tolerated_but_a_failing_one_is_not() {
 
 /// `hold_unit` in `debian/shared.sh` installs a temporary `policy-rc.d`. Its exit status 101 forbids an action.
 #[test]
-fn case_ops_13_the_policy_denies_only_starts_by_the_scripts_of_corosync() {
+fn the_policy_denies_only_starts_by_the_scripts_of_corosync() {
     let hold = format!("{}\npolicy=$root/policy keep_disabled=$root/disabled; hold_unit", read("debian/shared.sh"));
     for (package, action, status) in [("corosync", "start", 101), ("corosync", "stop", 0), ("", "start", 0)] {
         let ask = format!("DPKG_MAINTSCRIPT_PACKAGE={package} ./policy corosync.service {action} && echo 0 || echo $?");
@@ -93,7 +93,7 @@ fn case_ops_13_the_policy_denies_only_starts_by_the_scripts_of_corosync() {
 /// Runs the preinst script with the real dpkg programs, on a database in which the package corosync owns two of the
 /// three files to divert. Wrappers count the calls of dpkg-query and dpkg-divert.
 #[test]
-fn case_vm_9_the_preinst_searches_once_and_renames_what_others_own() {
+fn the_preinst_searches_once_and_renames_what_others_own() {
     let preinst = read("debian/evensong.preinst").replace("#DIVERTED#", "/usr/sbin/a /usr/sbin/ab /usr/lib/systemd/c");
     let preinst = preinst.replace("#SHARED#", "runs_corosync() { false; }; is_installed() { true; }");
     let output = shell(&format!(

@@ -38,7 +38,7 @@ fn lab(nodes: usize) -> Option<Lab> {
 }
 
 #[test]
-fn case_b57_many_programs_use_both_maps_while_keys_vanish() {
+fn many_programs_use_both_maps_while_keys_vanish() {
     let mut daemon = Daemon::start();
     let program = compile(&source("life/maps.c"), Against::Archives);
     // This takes a few seconds on an idle machine.
@@ -52,7 +52,7 @@ fn case_b57_many_programs_use_both_maps_while_keys_vanish() {
 }
 
 #[test]
-fn case_b60_a_reload_applies_the_whole_file_or_nothing() {
+fn a_reload_applies_the_whole_file_or_nothing() {
     let Some(lab) = lab(2) else { return };
     let ring = lab.wait_for_ring(&[1, 2]);
     let good = Config::default().text(2);
@@ -138,7 +138,7 @@ fn the_last_of_several_overlapping_reloads_wins() {
 }
 
 #[test]
-fn case_b62_derived_timeouts_after_a_reload_equal_those_of_a_fresh_start() {
+fn derived_timeouts_after_a_reload_equal_those_of_a_fresh_start() {
     let Some(lab) = lab(1) else { return };
     let plain = Config::default().text(1);
     let token = |line| plain.replace("  token: 1000\n", line);
@@ -156,7 +156,7 @@ fn case_b62_derived_timeouts_after_a_reload_equal_those_of_a_fresh_start() {
 }
 
 #[test]
-fn case_b62_failure_detection_uses_the_reloaded_timeout() {
+fn failure_detection_uses_the_reloaded_timeout() {
     let Some(lab) = lab(2) else { return };
     let before = lab.wait_for_ring(&[1, 2]);
     lab.configure(Config::default().token(3000));
@@ -179,7 +179,7 @@ fn case_b62_failure_detection_uses_the_reloaded_timeout() {
 }
 
 #[test]
-fn case_b59_nodes_find_themselves_in_a_reordered_nodelist_and_keep_their_ids() {
+fn nodes_find_themselves_in_a_reordered_nodelist_and_keep_their_ids() {
     let Some(lab) = lab(2) else { return };
     let ring = lab.wait_for_ring(&[1, 2]);
     lab.configure(Config::default().members(&[2, 1]));
@@ -195,7 +195,7 @@ fn case_b59_nodes_find_themselves_in_a_reordered_nodelist_and_keep_their_ids() {
 }
 
 #[test]
-fn case_b38_a_node_removed_by_a_reload_does_not_disturb_the_ring() {
+fn a_node_removed_by_a_reload_does_not_disturb_the_ring() {
     let Some(lab) = lab(4) else { return };
     lab.wait_for_ring(&[1, 2, 3, 4]);
     assert!(lab.node(4).stop().0.success());

@@ -157,7 +157,7 @@ fn timed_a_stopped_daemon_stays_a_member_and_a_dead_host_is_removed() {
 /// The sentinel can report a crash only after the core dump is written. A dump that included the shared memory of a few
 /// clients would take seconds to write.
 #[test]
-fn case_mem_13_a_core_dump_leaves_out_the_memory_of_clients() {
+fn a_core_dump_leaves_out_the_memory_of_clients() {
     let Some(lab) = ring(long_timeout()) else { return };
     let mut group = Group::join(&lab, "core", &ALL);
     group.settle(&[0, 1, 2]);

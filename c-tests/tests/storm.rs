@@ -39,13 +39,13 @@ const NODES: [usize; 3] = [1, 2, 3];
 
 /// Daemons crash, stop cleanly, pause and restart, often immediately.
 #[test]
-fn case_b32_a_storm_of_restarts_ends_in_one_ring_each_time() {
+fn a_storm_of_restarts_ends_in_one_ring_each_time() {
     storm(32, SETTLE, Storm::restarts);
 }
 
 /// Links are cut and healed, interfaces go down and up, and sometimes a daemon crashes.
 #[test]
-fn case_b36_a_storm_of_partitions_ends_in_one_ring_each_time() {
+fn a_storm_of_partitions_ends_in_one_ring_each_time() {
     storm(36, 2 * SETTLE, Storm::partitions);
 }
 

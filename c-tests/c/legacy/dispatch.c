@@ -1,5 +1,5 @@
 /*
- * Checks the rules of docs/DISPATCH.md with any generation of libcpg, or with -DEVS of libevs. Each argument names a
+ * Checks the rules of docs/programming/DISPATCH.md with any generation of libcpg, or with -DEVS of libevs. Each argument names a
  * scenario, and is printed when that has passed. The scenarios that transfer data send more than the ring buffers hold.
  * $MEMBERS is the number of instances that run the scenario "transfer" together.
  */

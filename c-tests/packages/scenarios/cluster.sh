@@ -1,4 +1,4 @@
-# Follows docs/SWITCHING.md on an encrypted three-node pcs cluster that runs a resource. Also tests reboots, the
+# Follows docs/operating/SWITCHING.md on an encrypted three-node pcs cluster that runs a resource. Also tests reboots, the
 # upgrade from evensong 0.2.0, and switching back to corosync.
 
 nodes=(node1 node2 node3)

@@ -1,4 +1,4 @@
-# Runs the commands in docs/FIRST-CLUSTER.md and docs/RECONFIGURE.md, and checks their effects.
+# Runs the commands in docs/operating/FIRST-CLUSTER.md and docs/operating/RECONFIGURE.md, and checks their effects.
 
 nodes=(node1 node2 node3)
 conf=/etc/corosync/corosync.conf

@@ -1,4 +1,4 @@
-# Follows docs/PROXMOX.md. A dummy package stands in for Proxmox VE. It has dependencies like those of pve-cluster,
+# Follows docs/operating/PROXMOX.md. A dummy package stands in for Proxmox VE. It has dependencies like those of pve-cluster,
 # the same order of units, and the marker directory that shows that the HA watchdog is active.
 
 create node1 base

@@ -1,4 +1,4 @@
-# Runs the commands in docs/TWO-NODES.md. Each quorum rule is combined with each kind of fencing that suits it, and
+# Runs the commands in docs/operating/TWO-NODES.md. Each quorum rule is combined with each kind of fencing that suits it, and
 # then tested with a network partition.
 
 pair=(node1 node2)

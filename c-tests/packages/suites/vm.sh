@@ -155,7 +155,7 @@ run_faults() {
 	remembers node1 'left \(stopped\): node3'
 }
 
-# switch_all HEADING: follows that section of docs/SWITCHING.md on one node after another
+# switch_all HEADING: follows that section of docs/operating/SWITCHING.md on one node after another
 switch_all() {
 	local node
 	for node in "${nodes[@]}"; do

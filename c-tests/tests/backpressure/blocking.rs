@@ -51,7 +51,7 @@ fn a_reader_blocks_only_the_senders_of_its_group() {
 }
 
 #[test]
-fn case_r04_light_senders_pass_a_reader_that_blocks_their_group() {
+fn light_senders_pass_a_reader_that_blocks_their_group() {
     let Some(lab) = ring(&[Evensong; 2], config()) else { return };
     for (api, name) in [(Api::Cpg, "cpg"), (Api::Evs, "evs")] {
         let [mut heavy, mut reader, mut near, mut far] = group(&lab, api, name, [1, 2, 1, 2]);

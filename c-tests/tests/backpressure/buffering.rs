@@ -8,7 +8,7 @@ use crate::client::{group, Api};
 use crate::{assert_undisturbed, bulk, defaults, logs, ring, status, until, MIB};
 
 #[test]
-fn case_p3_a_stalled_reader_delays_no_other_client_and_catches_up() {
+fn a_stalled_reader_delays_no_other_client_and_catches_up() {
     let config = defaults().section("evensong {\n  reader_timeout_ms: 1000\n}");
     let Some(lab) = ring(&[Evensong; 2], config) else { return };
     let mut stalled = Vec::new();
@@ -36,7 +36,7 @@ fn case_p3_a_stalled_reader_delays_no_other_client_and_catches_up() {
 /// pmxcfs is the cluster file system of Proxmox VE. Its largest transfer must complete while one member of the group
 /// does not read. The stall is short here; the simulator tests one of 30 s.
 #[test]
-fn case_r03_the_largest_transfer_of_pmxcfs_passes_a_stalled_member() {
+fn the_largest_transfer_of_pmxcfs_passes_a_stalled_member() {
     let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
     let [mut sender, mut stalled] = group(&lab, Api::Cpg, "state", [1, 2]);
     let count = 128 * MIB / 16_384;
@@ -50,7 +50,7 @@ fn case_r03_the_largest_transfer_of_pmxcfs_passes_a_stalled_member() {
 }
 
 #[test]
-fn case_p4_a_slow_reader_does_not_delay_other_groups() {
+fn a_slow_reader_does_not_delay_other_groups() {
     for engines in [[Evensong; 3], [Corosync, Evensong, Evensong]] {
         let Some(lab) = ring(&engines, bulk(&engines)) else { return };
         let [mut sender, mut slow] = group(&lab, Api::Cpg, "bulk", [1, 2]);
@@ -72,7 +72,7 @@ fn case_p4_a_slow_reader_does_not_delay_other_groups() {
 }
 
 #[test]
-fn case_a02_a_reader_that_pauses_during_a_burst_gets_all_of_it() {
+fn a_reader_that_pauses_during_a_burst_gets_all_of_it() {
     for (engines, size) in [(&[Evensong; 3][..], 16_384), (&[Corosync, Evensong], 262_144)] {
         let Some(lab) = ring(engines, bulk(engines)) else { return };
         let [mut sender, mut reader] = group(&lab, Api::Cpg, "burst", [1, 2]);

@@ -9,7 +9,7 @@ use crate::client::{group, Api, Client, CS_OK};
 use crate::{assert_undisturbed, bulk, defaults, limits, ring, status, until};
 
 #[test]
-fn case_d1_a_single_node_takes_the_largest_state_of_pmxcfs() {
+fn a_single_node_takes_the_largest_state_of_pmxcfs() {
     let Some(lab) = ring(&[Evensong], defaults()) else { return };
     // The rows are: a few large files, files of the maximum size, and the maximum number of files. The sizes of the
     // last two include pmxcfs's headers.
@@ -22,7 +22,7 @@ fn case_d1_a_single_node_takes_the_largest_state_of_pmxcfs() {
 }
 
 #[test]
-fn case_a01_a_state_transfer_reaches_all_nodes() {
+fn a_state_transfer_reaches_all_nodes() {
     for (third, count, size) in [(Evensong, 8192, 16_384), (Corosync, 64, 1_000_000)] {
         let Some(lab) = ring(&[Evensong, Evensong, third], bulk(&[third])) else { return };
         let mut members = group(&lab, Api::Cpg, "state", [1, 2, 3]);

@@ -1,7 +1,7 @@
 //! Flow control of clients, with real daemons and C clients: buffering, backpressure, disconnects and fairness.
 //!
 //! The daemon queues the events that a client has not read in a backlog. Above the soft limit it blocks senders, and at
-//! the hard limit it disconnects the reader (docs/FLOW-CONTROL.md).
+//! the hard limit it disconnects the reader (docs/concepts/FLOW-CONTROL.md).
 //!
 //! The tests wait for counts and states, and their only upper bound on time is the generous `TIMEOUT`. To show that an
 //! operation does not wait for something, such as a timeout, they make sure that it cannot happen before the test ends.

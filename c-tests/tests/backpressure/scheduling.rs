@@ -9,7 +9,7 @@ use crate::client::{group, Api, Client, CS_ERR_TRY_AGAIN, CS_OK};
 use crate::{assert_undisturbed, defaults, ring, until};
 
 #[test]
-fn case_p7_a_busy_sender_does_not_starve_the_clients_of_its_node() {
+fn a_busy_sender_does_not_starve_the_clients_of_its_node() {
     for (engines, setting, size) in [
         (&[Evensong; 2][..], "max_messages: 20", 20_000),
         (&[Evensong, Corosync], "", 1000),
@@ -31,7 +31,7 @@ fn case_p7_a_busy_sender_does_not_starve_the_clients_of_its_node() {
 }
 
 #[test]
-fn case_a11_calls_do_not_wait_for_synchronization() {
+fn calls_do_not_wait_for_synchronization() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(defaults().section(
         "quorum {\n  provider: corosync_votequorum\n  device {\n    model: net\n    votes: 1\n    \

@@ -1,4 +1,4 @@
-//! The rules of `docs/DISPATCH.md`: readiness of the descriptor, nested dispatch calls, and locked memory.
+//! The rules of `docs/programming/DISPATCH.md`: readiness of the descriptor, nested dispatch calls, and locked memory.
 
 use std::fs;
 use std::path::PathBuf;

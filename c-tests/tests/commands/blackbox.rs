@@ -45,7 +45,7 @@ fn libqb_reads_the_file() {
 }
 
 #[test]
-fn case_a15_a_file_of_corosync_reads_as_with_libqb() {
+fn a_file_of_corosync_reads_as_with_libqb() {
     if !Path::new("/usr/sbin/qb-blackbox").exists() {
         skip!("qb-blackbox is not installed (package libqb-tools)");
     }

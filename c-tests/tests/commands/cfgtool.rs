@@ -17,7 +17,7 @@ fn compare_queries(twins: &mut Twins, when: &str, number: usize) {
 }
 
 #[test]
-fn case_b83_output_matches_corosync_on_a_single_node() {
+fn output_matches_corosync_on_a_single_node() {
     let Some(mut twins) = Twins::new(1, &Config::default()) else { return };
     compare_queries(&mut twins, "one node", 1);
     twins.both(|lab| lab.node(1).kill());
@@ -27,7 +27,7 @@ fn case_b83_output_matches_corosync_on_a_single_node() {
 }
 
 #[test]
-fn case_b83_output_matches_corosync_in_a_cluster() {
+fn output_matches_corosync_in_a_cluster() {
     let Some(mut twins) = Twins::new(3, &Config::default()) else { return };
     compare_queries(&mut twins, "three nodes", 2);
     twins.both(|lab| {
@@ -39,7 +39,7 @@ fn case_b83_output_matches_corosync_in_a_cluster() {
 
 /// The node has only links 1 and 3. Corosync 3.1 cannot start with such a configuration, so there is no comparison.
 #[test]
-fn case_b55_only_the_configured_links_are_shown() {
+fn only_the_configured_links_are_shown() {
     let Some(lab) = Lab::new(1) else { return };
     let text = Config::default().transport("knet").section("quorum {\n  provider: corosync_votequorum\n}").text(1);
     let links = "ring1_addr: 10.88.0.1\n    ring3_addr: fd88::1";

@@ -47,7 +47,7 @@ fn the_watchers_are_left_out_of_every_format() {
 }
 
 #[test]
-fn case_b83_groups_are_listed_as_on_corosync() {
+fn groups_are_listed_as_on_corosync() {
     let Some(mut twins) = Twins::new(2, &Config::default()) else { return };
     let lines = ["", "-n", "-e", "-d :", "-n -d :", "-d : -e", "-X"].map(|s| format!("corosync-cpgtool {s}"));
     for line in &lines {

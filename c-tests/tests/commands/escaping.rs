@@ -18,7 +18,7 @@ fn assert_escaped(what: &str, shown: &str, expected: &str) {
 }
 
 #[test]
-fn case_a16_text_of_users_is_escaped() {
+fn text_of_users_is_escaped() {
     let Some(lab) = Lab::new(1) else { return };
     let node = lab.node(1);
     let config = Config::default().section("quorum {\n  provider: corosync_votequorum\n}").text(1);

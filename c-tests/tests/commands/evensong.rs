@@ -175,7 +175,7 @@ fn top_exits_when_its_terminal_closes() {
 }
 
 #[test]
-fn case_f07_report_shows_the_active_configuration_and_where_the_file_differs() {
+fn report_shows_the_active_configuration_and_where_the_file_differs() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Engine::Evensong);
     lab.wait_for_ring(&[1]);
@@ -196,7 +196,7 @@ fn case_f07_report_shows_the_active_configuration_and_where_the_file_differs() {
 }
 
 #[test]
-fn case_a12_a_report_hides_the_key() {
+fn a_report_hides_the_key() {
     let Some(lab) = Lab::new(1) else { return };
     let configure = |line: &str| {
         let text = Config::default().transport("knet").totem(line).text(1);
@@ -247,7 +247,7 @@ fn status_explains_why_a_second_instance_is_isolated() {
 }
 
 #[test]
-fn case_f19_a_path_mtu_below_the_packet_size_is_reported() {
+fn a_path_mtu_below_the_packet_size_is_reported() {
     let Some(lab) = Lab::new(2) else { return };
     // `fits` is the `netmtu` that the status must recommend for this route.
     for (config, route, fits) in [
@@ -278,7 +278,7 @@ fn case_f19_a_path_mtu_below_the_packet_size_is_reported() {
 }
 
 #[test]
-fn case_f13_a_node_with_another_transport_is_distinguished_from_an_offline_one() {
+fn a_node_with_another_transport_is_distinguished_from_an_offline_one() {
     if !Engine::Corosync.is_available() {
         return;
     }
@@ -309,7 +309,7 @@ fn commands_report_that_corosync_is_running_instead() {
 }
 
 #[test]
-fn case_vm_3_status_needs_few_calls() {
+fn status_needs_few_calls() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().knet().links(&[0, 1]));
     lab.form(&[Engine::Evensong; 3]);

@@ -146,7 +146,7 @@ fn stuck_synchronization_names_what_it_waits_for() {
 
 /// A stray node sends to the cluster although the cluster's nodelist lacks it, or lists it with another id.
 #[test]
-fn case_s1_a_stray_node_does_not_disturb_a_cluster() {
+fn a_stray_node_does_not_disturb_a_cluster() {
     let udp = || config("udp").token(3000);
     let open = || udp().totem("block_unlisted_ips: no");
     let second_pair = |config: Config| config.members(&[3, 4]).id(3, 1).id(4, 2);

@@ -199,7 +199,7 @@ fn await_sample(lab: &Lab, start: &str, holds: impl Fn(f64) -> bool) -> String {
 fn assert_rules_and_manual_match(text: &str) {
     let names: Vec<&str> =
         text.lines().filter_map(|line| line.strip_prefix("# TYPE evensong_")?.split(' ').next()).collect();
-    let manual = file("docs/METRICS.md");
+    let manual = file("docs/reference/METRICS.md");
     names.iter().for_each(|name| assert!(manual.contains(&format!("`{name}`")), "{name} is not documented"));
     for word in file(RULES).split(|c: char| !c.is_alphanumeric() && c != '_') {
         assert!(word.strip_prefix("evensong_").is_none_or(|name| names.contains(&name)), "{word} is not exported");

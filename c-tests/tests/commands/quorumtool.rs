@@ -31,7 +31,7 @@ fn compare(twins: &mut Twins, when: &str, number: usize, options: &[&str]) {
 }
 
 #[test]
-fn case_b83_output_and_exit_status_match_corosync() {
+fn output_and_exit_status_match_corosync() {
     let Some(mut twins) = votes(3, "") else { return };
     compare(&mut twins, "three nodes", 2, &QUERIES);
     twins.both(|lab| {
@@ -50,7 +50,7 @@ fn case_b83_output_and_exit_status_match_corosync() {
 
 /// Case B49: both the tool and the daemon refuse invalid vote counts, and the old values stay active.
 #[test]
-fn case_b49_changes_votes() {
+fn changes_votes() {
     let Some(mut twins) = votes(3, "") else { return };
     let bad = ["-e 0", "-e 1", "-e 2", "-e 100", "-e -1", "-e abc", "-e 4294967296", "-v -1", "-v x -n 1", "-n 9 -v 1"];
     compare(&mut twins, "three nodes", 1, &bad);

@@ -81,7 +81,7 @@ impl Schema {
 }
 
 #[test]
-fn case_ops_4_the_schema_allows_new_fields_and_rejects_missing_and_mistyped_ones() {
+fn the_schema_allows_new_fields_and_rejects_missing_and_mistyped_ones() {
     let printed = Program::new(stage::usr().join("bin/evensong")).arg("schema").run();
     let schema = Schema(serde_json::from_str(&printed.expect_success().stdout).expect("JSON"));
     for (name, value, errors) in [
@@ -101,7 +101,7 @@ fn case_ops_4_the_schema_allows_new_fields_and_rejects_missing_and_mistyped_ones
 
 /// docs/CASES.md has two cases with the id F07. This one is the request of corosync's users for JSON output.
 #[test]
-fn case_f07_the_json_of_all_commands_matches_the_schema() {
+fn the_json_of_all_commands_matches_the_schema() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().section("quorum {\n  provider: corosync_votequorum\n}"));
     lab.start(&[1, 2], Engine::Evensong);

@@ -145,7 +145,7 @@ fn a_failed_start_is_recorded_as_a_stop_and_a_relative_state_dir_loses_no_event(
 }
 
 #[test]
-fn case_vm_2_the_sentinel_records_a_crash_after_a_kill_but_not_after_an_orderly_stop() {
+fn the_sentinel_records_a_crash_after_a_kill_but_not_after_an_orderly_stop() {
     let Some(scene) = Scene::form(knet()) else { return };
     let crashes = |node| scene.history(node).iter().filter(|event| event["event"] == "crash").count();
     scene.lab.node(1).stop();
@@ -163,7 +163,7 @@ fn case_vm_2_the_sentinel_records_a_crash_after_a_kill_but_not_after_an_orderly_
 }
 
 #[test]
-fn case_vm_2_the_sentinel_waits_for_a_slow_disk() {
+fn the_sentinel_waits_for_a_slow_disk() {
     const F_SETSIG: i32 = 10;
     let Some(scene) = Scene::form(knet()) else { return };
     // The test takes a file lease, which blocks the sentinel's `open` as a slow disk would. The kernel then signals the

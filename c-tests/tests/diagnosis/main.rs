@@ -98,7 +98,7 @@ fn every_node_names_each_fault_and_is_healthy_after_the_repair() {
 
 #[test]
 fn the_troubleshooting_page_has_the_kind_of_each_fault() {
-    let page = std::fs::read_to_string(stage::root().join("docs/TROUBLESHOOTING.md")).expect("the page");
+    let page = std::fs::read_to_string(stage::root().join("docs/operating/TROUBLESHOOTING.md")).expect("the page");
     let kinds =
         FAULTS.iter().flat_map(|fault| [fault.shown.0].into_iter().chain(fault.third.flatten().map(|shown| shown.0)));
     assert_eq!(Vec::from_iter(kinds.filter(|kind| !page.contains(&format!("`{kind}`")))), [""; 0]);

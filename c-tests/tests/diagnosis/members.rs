@@ -9,7 +9,7 @@ use serde_json::{json, Value};
 use crate::scene::{knet, udpu, Scene, FILE};
 
 #[test]
-fn case_f06_a_reload_names_the_members_on_which_it_failed() {
+fn a_reload_names_the_members_on_which_it_failed() {
     let Some(scene) = Scene::form(knet()) else { return };
     let done = scene.reload();
     assert_eq!((&*done.expect_success().stdout, &*done.stderr), ("Reloading corosync.conf...\nDone\n", ""));
@@ -27,7 +27,7 @@ fn case_f06_a_reload_names_the_members_on_which_it_failed() {
 }
 
 #[test]
-fn case_f11_a_reload_with_a_changed_address_advises_adding_another_link() {
+fn a_reload_with_a_changed_address_advises_adding_another_link() {
     let Some(scene) = Scene::form(knet()) else { return };
     scene.edit("ring0_addr: 10.88.0.2", "ring0_addr: 10.88.7.2");
     let done = scene.reload();
@@ -35,7 +35,7 @@ fn case_f11_a_reload_with_a_changed_address_advises_adding_another_link() {
 }
 
 #[test]
-fn case_u08_status_shows_each_build_and_what_is_unknown() {
+fn status_shows_each_build_and_what_is_unknown() {
     let version = Program::new(stage::usr().join("bin/evensong")).arg("--version").run().stdout;
     let version = version.trim().strip_prefix("evensong ").expect("a version");
     assert!(!version.starts_with("0.1.") && version.contains('+') == stage::root().join(".git").exists(), "{version}");
@@ -59,7 +59,7 @@ fn case_u08_status_shows_each_build_and_what_is_unknown() {
 }
 
 #[test]
-fn case_u05_the_configuration_check_fails_where_the_systemd_unit_would() {
+fn the_configuration_check_fails_where_the_systemd_unit_would() {
     let Some(lab) = Lab::new(1) else { return };
     lab.node(1).shell(&format!("rm {FILE}"));
     let check = |name: &str| lab.node(1).program(stage::usr().join("sbin").join(name)).arg("-t").run();
@@ -69,7 +69,7 @@ fn case_u05_the_configuration_check_fails_where_the_systemd_unit_would() {
 }
 
 #[test]
-fn case_u11_bash_completes_keys() {
+fn bash_completes_keys() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Evensong);
     let script = r#". "$0/share/bash-completion/completions/$1"; PATH=$0/sbin:$PATH; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))

@@ -130,7 +130,7 @@ fn replayed_traffic_is_not_delivered_and_an_old_key_expires() {
 }
 
 #[test]
-fn case_b73_a_flood_of_random_packets() {
+fn a_flood_of_random_packets() {
     for config in [config(&[0]), clear(&[0])] {
         let Some(mut cluster) = pair(config) else { return };
         let mut dice = Dice(seed(73));
@@ -149,7 +149,7 @@ fn case_b73_a_flood_of_random_packets() {
 }
 
 #[test]
-fn case_b75_spoofed_nodes_and_links() {
+fn spoofed_nodes_and_links() {
     let Some(mut cluster) = pair(clear(&[0, 1])) else { return };
     cluster.lab.cut_link(2, 1);
     cluster.wait_for_stat(1, 2, 1, "connected", 0);
@@ -168,7 +168,7 @@ fn case_b75_spoofed_nodes_and_links() {
 }
 
 #[test]
-fn case_b77_impossible_and_unfinished_fragments() {
+fn impossible_and_unfinished_fragments() {
     let Some(mut cluster) = pair(clear(&[0])) else { return };
     let (sender, memory) = (Sender::on(cluster.node(2)), cluster.node(1).private_kib());
     let impossible =
@@ -216,11 +216,11 @@ fn truncation(config: Config, cause: &str) {
 }
 
 #[test]
-fn case_b81_truncated_encrypted_packets() {
+fn truncated_encrypted_packets() {
     truncation(config(&[0]), "crypto");
 }
 
 #[test]
-fn case_b81_truncated_clear_packets() {
+fn truncated_clear_packets() {
     truncation(clear(&[0]), "malformed");
 }

@@ -214,7 +214,7 @@ fn occurrences_in_dump(pid: u32, needle: &[u8]) -> usize {
 }
 
 #[test]
-fn case_key_3_a_core_dump_has_neither_the_key_nor_its_predecessor() {
+fn a_core_dump_has_neither_the_key_nor_its_predecessor() {
     let secrets = ["Xq7secretZ-of-a-key-file", "Xq7secretZ-in-the-config"];
     let Some(lab) = lab(2, config(&[0])) else { return };
     lab.nodes().iter().for_each(|node| node.write(AUTHKEY, secrets[0].repeat(10)));

@@ -140,7 +140,7 @@ fn a_reload_adds_and_removes_links() {
 }
 
 #[test]
-fn case_b64_colliding_ports_and_impossible_links() {
+fn colliding_ports_and_impossible_links() {
     let Some(lab) = lab(2, config(&[0, 1, 2]).interface(1, "mcastport: 5407")) else { return };
     let refusal = || {
         let done = lab.node(1).program(Evensong.path()).args(["-t", "--strict"]).run();
@@ -157,7 +157,7 @@ fn case_b64_colliding_ports_and_impossible_links() {
 }
 
 #[test]
-fn case_b67_local_faults_of_one_link() {
+fn local_faults_of_one_link() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 2], config(&[0, 1])) else { return };
     cluster.group.talk(&[0, 1], 10, 2000);
     let reject = "nft 'add table ip wall; add chain ip wall out { type filter hook output priority 0; }; \
@@ -184,7 +184,7 @@ fn case_b67_local_faults_of_one_link() {
 }
 
 #[test]
-fn case_b71_flapping_links_recover() {
+fn flapping_links_recover() {
     let config = Config::default().knet().token(800).links(&[0, 1]).totem("knet_pmtud_interval: 1");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync, Evensong], config) else { return };
     let mut dice = Dice(seed(71));
@@ -202,7 +202,7 @@ fn case_b71_flapping_links_recover() {
 }
 
 #[test]
-fn case_f04_data_leaves_a_congested_link() {
+fn data_leaves_a_congested_link() {
     let config = config(&[0, 1]).interface(0, "knet_ping_interval: 250");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config) else { return };
     cluster.group.talk(&[0, 1], 10, 1000);

@@ -95,7 +95,7 @@ fn a_single_node_grows_into_a_cluster() {
 }
 
 #[test]
-fn case_b69_an_address_and_a_name_appear_after_the_start() {
+fn an_address_and_a_name_appear_after_the_start() {
     let Some(lab) = lab(3, config(&[0])) else { return };
     lab.node(2).shell("ip addr del 10.88.0.2/24 dev eth0");
     lab.node(3).write("/etc/corosync/corosync.conf", config(&[0]).text(3).replace("10.88.0.2", "late"));

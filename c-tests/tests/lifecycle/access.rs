@@ -125,7 +125,7 @@ fn a_uidgid_key_in_cmap_admits_a_group_until_it_is_deleted() {
 }
 
 #[test]
-fn case_b05_ring_buffers_have_no_name_in_the_file_system() {
+fn ring_buffers_have_no_name_in_the_file_system() {
     let daemon = Daemon::start();
     let mut idle = daemon.client(&public(&daemon)).arg("3").spawn();
     idle.expect_line("open 3");

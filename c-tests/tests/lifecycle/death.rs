@@ -15,7 +15,7 @@ use crate::life::{config, cpu_seconds, finish, member, program, until};
 const DETECTION_LIMIT: Duration = Duration::from_secs(2);
 
 #[test]
-fn case_b11_timed_every_kind_of_wait_notices_a_killed_daemon_and_clients_reconnect() {
+fn timed_every_kind_of_wait_notices_a_killed_daemon_and_clients_reconnect() {
     c_tests::timed(crate::life::STALL, || {
         let mut daemon = Daemon::start();
         let modes = ["blocked", "polling", "calling", "sending", "zerocopy", "evs", "later"];
@@ -53,7 +53,7 @@ fn case_b11_timed_every_kind_of_wait_notices_a_killed_daemon_and_clients_reconne
 }
 
 #[test]
-fn case_b03_calls_wait_for_a_frozen_daemon_without_spinning_and_then_succeed() {
+fn calls_wait_for_a_frozen_daemon_without_spinning_and_then_succeed() {
     let mut daemon = Daemon::start();
     let mut programs = frozen(&mut daemon);
     let before: f64 = programs.iter().map(|program| cpu_seconds(program.pid())).sum();
@@ -68,7 +68,7 @@ fn case_b03_calls_wait_for_a_frozen_daemon_without_spinning_and_then_succeed() {
 }
 
 #[test]
-fn case_b03_timed_calls_that_wait_for_a_frozen_daemon_fail_when_it_is_killed() {
+fn timed_calls_that_wait_for_a_frozen_daemon_fail_when_it_is_killed() {
     c_tests::timed(crate::life::STALL, || {
         let mut daemon = Daemon::start();
         let mut programs = frozen(&mut daemon);
@@ -176,7 +176,7 @@ fn a_pause_of_the_whole_machine_disconnects_no_member() {
 }
 
 #[test]
-fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
+fn dead_clients_and_daemons_leave_nothing_behind() {
     let mut daemon = Daemon::start();
     let before = (shared_memory(), daemon.descriptors());
     let idle = program("life/idle.c");

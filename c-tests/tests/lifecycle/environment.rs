@@ -14,7 +14,7 @@ use c_tests::{skip, stage, Daemon, Setup};
 use crate::start::{may_unshare, OTHER_SYSTEM_LOG};
 
 #[test]
-fn case_a10_labelled_and_point_to_point_addresses_are_found() {
+fn labelled_and_point_to_point_addresses_are_found() {
     let Some(lab) = Lab::new(2) else { return };
     lab.node(1).shell("ip -4 addr flush dev eth0 && ip addr add 10.88.0.1/24 dev eth0 label eth0ring");
     lab.node(2).shell("ip -4 addr flush dev eth0 && ip addr add 10.88.0.2 peer 10.88.0.1 dev eth0 label eth0:1");
@@ -26,7 +26,7 @@ fn case_a10_labelled_and_point_to_point_addresses_are_found() {
 }
 
 #[test]
-fn case_a14_state_directory_is_used_and_earlier_state_is_imported_once() {
+fn state_directory_is_used_and_earlier_state_is_imported_once() {
     let dir = tempfile::tempdir().expect("a directory");
     let new = dir.path();
     let setup = Setup::default().env("STATE_DIRECTORY", format!("{0}:{0}/second", new.display()));
@@ -59,7 +59,7 @@ fn case_a14_state_directory_is_used_and_earlier_state_is_imported_once() {
 }
 
 #[test]
-fn case_a17_readiness_reaches_an_abstract_socket() {
+fn readiness_reaches_an_abstract_socket() {
     let daemon = Setup::default().prepare();
     let name = daemon.dir().display().to_string();
     let socket = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).expect("a name")).expect("bind");
@@ -75,7 +75,7 @@ fn case_a17_readiness_reaches_an_abstract_socket() {
 }
 
 #[test]
-fn case_a17_the_log_reaches_a_stream_syslog() {
+fn the_log_reaches_a_stream_syslog() {
     if !may_unshare() {
         skip!("mount namespaces need root");
     }
@@ -91,7 +91,7 @@ fn case_a17_the_log_reaches_a_stream_syslog() {
 }
 
 #[test]
-fn case_ops_6_a_deleted_run_directory_comes_back() {
+fn a_deleted_run_directory_comes_back() {
     let Some(lab) = Lab::new(1) else { return };
     let node = lab.node(1);
     node.start(Engine::Evensong);

@@ -14,7 +14,7 @@ fn assert_refused(daemon: Program, status: i32, message: &str) {
 }
 
 #[test]
-fn case_s3_a_second_daemon_exits_and_names_the_first() {
+fn a_second_daemon_exits_and_names_the_first() {
     let Some(lab) = Lab::new(1).filter(|_| Corosync.is_available()) else { return };
     let node = lab.node(1);
     let config = || Config::default().members(&[1, 2]);
@@ -40,7 +40,7 @@ fn case_s3_a_second_daemon_exits_and_names_the_first() {
 }
 
 #[test]
-fn case_s4_the_default_instance_writes_and_locks_the_pid_file_of_corosync() {
+fn the_default_instance_writes_and_locks_the_pid_file_of_corosync() {
     let Some(lab) = Lab::new(1).filter(|_| Corosync.is_available()) else { return };
     let node = lab.node(1);
     node.write(PID_FILE, "123456789\n");
@@ -58,7 +58,7 @@ fn case_s4_the_default_instance_writes_and_locks_the_pid_file_of_corosync() {
 }
 
 #[test]
-fn case_a14_the_pid_file_can_be_named() {
+fn the_pid_file_can_be_named() {
     let other = Setup::default().prepare();
     let [path, link] = ["named.pid", "link"].map(|name| other.dir().join(name));
     let mut daemon = Setup::default().arg("-l").arg(&path.to_string_lossy()).start();

@@ -33,7 +33,7 @@ fn keepalives(daemon: &Daemon) -> u64 {
 }
 
 #[test]
-fn case_a08_keepalives_stop_as_soon_as_the_loop_hangs() {
+fn keepalives_stop_as_soon_as_the_loop_hangs() {
     let dir = tempfile::tempdir().expect("a directory");
     let resume = dir.path().join("resume");
     let mut daemon = with_watchdog(faulty(&resume.to_string_lossy()), CONFIG);
@@ -50,7 +50,7 @@ fn case_a08_keepalives_stop_as_soon_as_the_loop_hangs() {
 }
 
 #[test]
-fn case_a08_the_watchdog_thread_has_the_scheduling_class_of_the_loop() {
+fn the_watchdog_thread_has_the_scheduling_class_of_the_loop() {
     if Program::new("chrt").args(["-r", "99", "true"]).run().code() != Some(0) {
         skip!("real-time scheduling is not permitted");
     }
@@ -65,7 +65,7 @@ fn case_a08_the_watchdog_thread_has_the_scheduling_class_of_the_loop() {
 }
 
 #[test]
-fn case_a09_code_and_libraries_are_resident_and_locked() {
+fn code_and_libraries_are_resident_and_locked() {
     if !nix::unistd::geteuid().is_root() {
         skip!("locking memory needs root");
     }
@@ -92,7 +92,7 @@ fn case_a09_code_and_libraries_are_resident_and_locked() {
 }
 
 #[test]
-fn case_a15_fatal_signals_leave_a_blackbox() {
+fn fatal_signals_leave_a_blackbox() {
     // If `fault` is empty, the test sends the fatal signal itself. Otherwise SIGWINCH triggers the named fault.
     let sent = [SIGABRT, SIGSEGV, SIGBUS, SIGILL, SIGFPE].map(|signal| ("", signal));
     for (fault, signal) in sent.into_iter().chain([("abort", SIGABRT), ("null", SIGSEGV), ("overflow", SIGSEGV)]) {

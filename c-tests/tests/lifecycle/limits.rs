@@ -24,7 +24,7 @@ fn a_connection_beyond_the_limit_is_refused_and_the_others_continue() {
 }
 
 #[test]
-fn case_b07_a_connection_beyond_the_memory_limit_is_refused_until_memory_is_freed() {
+fn a_connection_beyond_the_memory_limit_is_refused_until_memory_is_freed() {
     let daemon = Setup::default().config(&config("ipc_memory_max: 36M; ipc_ring_size: 4M")).start();
     let witness = member(&daemon, &["good", "send=100", "gap_us=500"]);
     let text = open(&daemon, 10);
@@ -86,7 +86,7 @@ fn with_many_connections_each_may_queue_only_its_quota() {
 }
 
 #[test]
-fn case_b87_without_descriptors_new_connections_are_refused_without_a_busy_loop() {
+fn without_descriptors_new_connections_are_refused_without_a_busy_loop() {
     if !nix::unistd::geteuid().is_root() {
         skip!("dropping capabilities needs root");
     }
@@ -110,7 +110,7 @@ fn case_b87_without_descriptors_new_connections_are_refused_without_a_busy_loop(
 }
 
 #[test]
-fn case_b87_without_privileges_the_daemon_warns_and_serves() {
+fn without_privileges_the_daemon_warns_and_serves() {
     if !nix::unistd::geteuid().is_root() {
         skip!("dropping capabilities needs root");
     }
@@ -135,7 +135,7 @@ fn case_b87_without_privileges_the_daemon_warns_and_serves() {
 }
 
 #[test]
-fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
+fn as_an_ordinary_user_with_directories_of_its_own() {
     if !nix::unistd::geteuid().is_root() {
         skip!("switching users needs root");
     }

@@ -85,7 +85,7 @@ fn the_timeout_that_the_driver_reports_is_used() {
 }
 
 #[test]
-fn case_f23_a_configuration_with_errors_never_arms_the_watchdog() {
+fn a_configuration_with_errors_never_arms_the_watchdog() {
     let daemon = Setup::default().config(&config("").replace("version: 2", "version: 3")).prepare();
     let device = Device::new(daemon.dir());
     for options in [&["-t"][..], &[]] {

@@ -10,7 +10,7 @@ use c_tests::{skip, Daemon, Setup};
 use crate::life::{logged, member, program, until};
 
 #[test]
-fn case_b85_ready_is_sent_once_and_only_when_clients_can_connect() {
+fn ready_is_sent_once_and_only_when_clients_can_connect() {
     let daemon = Setup::default().prepare();
     let hello = program("harness/hello.c");
     let path = daemon.dir().join("ready.sock");
@@ -184,7 +184,7 @@ fn in_the_background_the_daemon_starts_while_no_name_server_answers() {
 }
 
 #[test]
-fn case_b05_symlinks_in_the_run_directory_are_replaced_or_refused_and_never_followed() {
+fn symlinks_in_the_run_directory_are_replaced_or_refused_and_never_followed() {
     let mut daemon = Setup::default().prepare();
     let run = daemon.run_dir();
     std::fs::create_dir_all(&run).expect("a writable directory");
@@ -204,7 +204,7 @@ fn case_b05_symlinks_in_the_run_directory_are_replaced_or_refused_and_never_foll
 }
 
 #[test]
-fn case_b05_a_run_directory_that_others_can_write_is_refused() {
+fn a_run_directory_that_others_can_write_is_refused() {
     use std::os::unix::fs::PermissionsExt;
     let daemon = Setup::default().prepare();
     std::fs::create_dir_all(daemon.run_dir()).expect("a writable directory");

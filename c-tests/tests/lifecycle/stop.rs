@@ -39,28 +39,28 @@ fn stops_on(signal: Signal) {
 }
 
 #[test]
-fn case_b85_timed_stops_within_five_seconds_on_term() {
+fn timed_stops_within_five_seconds_on_term() {
     c_tests::timed(crate::life::STALL, || {
         stops_on(Signal::SIGTERM);
     });
 }
 
 #[test]
-fn case_b85_timed_stops_within_five_seconds_on_int() {
+fn timed_stops_within_five_seconds_on_int() {
     c_tests::timed(crate::life::STALL, || {
         stops_on(Signal::SIGINT);
     });
 }
 
 #[test]
-fn case_b85_timed_stops_within_five_seconds_on_quit() {
+fn timed_stops_within_five_seconds_on_quit() {
     c_tests::timed(crate::life::STALL, || {
         stops_on(Signal::SIGQUIT);
     });
 }
 
 #[test]
-fn case_b85_timed_a_stop_ends_with_success() {
+fn timed_a_stop_ends_with_success() {
     c_tests::timed(crate::life::STALL, || {
         let mut daemon = Setup::default().config(&config("reader_timeout_ms: 60000")).start();
         let _deaf = member(&daemon, &["held", "deaf=1"]);
@@ -73,7 +73,7 @@ fn case_b85_timed_a_stop_ends_with_success() {
 }
 
 #[test]
-fn case_b85_a_second_start_is_refused_and_leaves_the_first_alone() {
+fn a_second_start_is_refused_and_leaves_the_first_alone() {
     let daemon = Daemon::start();
     let witness = member(&daemon, &["good", "send=100", "gap_us=1000"]);
     let second = daemon.program_line().run();
@@ -86,7 +86,7 @@ fn case_b85_a_second_start_is_refused_and_leaves_the_first_alone() {
 }
 
 #[test]
-fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
+fn a_start_while_the_old_one_stops_is_refused_or_serves() {
     let mut daemon = Daemon::start();
     for _ in 0..5 {
         let _clients = clients_of_all_kinds(&daemon);
@@ -118,7 +118,7 @@ fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
 }
 
 #[test]
-fn case_b85_a_stale_pid_file_and_socket_do_not_hinder_a_start() {
+fn a_stale_pid_file_and_socket_do_not_hinder_a_start() {
     let mut daemon = Setup::default().prepare();
     let run = daemon.run_dir();
     std::fs::create_dir_all(&run).expect("a writable directory");

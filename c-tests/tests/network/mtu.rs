@@ -65,22 +65,22 @@ fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) 
 }
 
 #[test]
-fn case_p6_two_nodes() {
+fn two_nodes() {
     black_hole(&[Evensong; 2], "udpu", &[1, 2], 1400);
 }
 
 #[test]
-fn case_p6_three_nodes_with_multicast() {
+fn three_nodes_with_multicast() {
     black_hole(&[Evensong; 3], "udp", &[1, 2, 3], 1280);
 }
 
 #[test]
-fn case_p6_one_direction_from_corosync() {
+fn one_direction_from_corosync() {
     black_hole(&[Corosync, Evensong, Evensong], "udpu", &[2], 1400);
 }
 
 #[test]
-fn case_p6_towards_corosync() {
+fn towards_corosync() {
     black_hole(&[Evensong, Corosync], "udpu", &[1, 2], 1400);
 }
 

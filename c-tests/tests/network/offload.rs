@@ -55,29 +55,29 @@ fn later(config: Config, receivers: &[usize]) {
 }
 
 #[test]
-fn case_c02_all_nodes_with_udpu() {
+fn all_nodes_with_udpu() {
     from_the_start([Evensong; 3], config());
 }
 
 #[test]
-fn case_c02_all_nodes_with_multicast() {
+fn all_nodes_with_multicast() {
     from_the_start([Evensong; 3], config().transport("udp"));
 }
 
 #[test]
-fn case_c02_knet_with_corosync() {
+fn knet_with_corosync() {
     from_the_start([Corosync, Evensong, Evensong], config().knet().crypto("aes256", "sha256"));
 }
 
 #[test]
-fn case_c02_one_node_later_with_send_workers() {
+fn one_node_later_with_send_workers() {
     later(config().knet().crypto("aes256", "sha256").totem("threads: 2"), &[2, 3]);
 }
 
 /// Only node 2 loses batches. Node 3 gets the token next and serves node 2's retransmit requests, so the sender,
 /// node 1, never finds those requests in the token.
 #[test]
-fn case_c02_one_path_later() {
+fn one_path_later() {
     later(config(), &[2]);
 }
 

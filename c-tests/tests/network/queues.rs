@@ -37,18 +37,18 @@ fn behind_a_switch(engines: &[Engine], port: (u32, u32), senders: &[usize], coun
 }
 
 #[test]
-fn case_p2_one_sender() {
+fn one_sender() {
     behind_a_switch(&[Evensong; 3], (100, SHALLOW_QUEUE), &[1], 250, 60_000);
 }
 
 #[test]
-fn case_p2_four_senders_on_slower_ports() {
+fn four_senders_on_slower_ports() {
     behind_a_switch(&[Evensong; 4], (30, SHALLOW_QUEUE), &[1, 2, 3, 4], 150, 8000);
 }
 
 /// Corosync, on node 1, is one of the senders.
 #[test]
-fn case_p2_with_corosync() {
+fn with_corosync() {
     // Over knet, a few hundred packets are dropped until the window has adapted to the queue size. The burst is long
     // enough that these do not decide the result.
     let send = |cluster| send_through_switch(cluster, (100, SHALLOW_QUEUE), &[1, 2], 240, 60_000);
@@ -72,12 +72,12 @@ fn case_p2_with_corosync() {
 
 /// Corosync, on node 1, only receives.
 #[test]
-fn case_p2_beside_corosync() {
+fn beside_corosync() {
     behind_a_switch(&[Corosync, Evensong, Evensong], (100, SHALLOW_QUEUE), &[2, 3], 240, 60_000);
 }
 
 #[test]
-fn case_a06b_small_messages() {
+fn small_messages() {
     behind_a_switch(&[Evensong; 3], (100, 256), &[1], 15_000, 1000);
 }
 
@@ -91,7 +91,7 @@ fn udp_counter(node: &Node, name: &str) -> u64 {
 
 /// Only the receivers' buffers are capped, so the sender cannot infer that limit from its own buffer.
 #[test]
-fn case_a06c_capped_socket_buffers() {
+fn capped_socket_buffers() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().token(3000));
     lab.disable_gso();

@@ -23,22 +23,22 @@ fn all_send(engines: &[Engine], transport: &str, (mbit, queue_kb): (u32, u32), c
 }
 
 #[test]
-fn case_p1_five_nodes_send_one_megabyte_each() {
+fn five_nodes_send_one_megabyte_each() {
     all_send(&[Evensong; 5], "udpu", (30, DEEP_QUEUE), 1, 1_000_000);
 }
 
 #[test]
-fn case_p1_multicast_on_two_megabits() {
+fn multicast_on_two_megabits() {
     all_send(&[Evensong; 2], "udp", (2, DEEP_QUEUE), 6, 50_000);
 }
 
 #[test]
-fn case_p1_with_corosync() {
+fn with_corosync() {
     all_send(&[Evensong, Corosync, Evensong], "udpu", (10, DEEP_QUEUE), 2, 200_000);
 }
 
 #[test]
-fn case_a06a_three_nodes_send_small_messages() {
+fn three_nodes_send_small_messages() {
     all_send(&[Evensong; 3], "udpu", (10, 1500), 700, 1000);
 }
 

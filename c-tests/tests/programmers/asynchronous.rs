@@ -120,7 +120,7 @@ impl StateMachine for Gate {
 
 /// The state machine blocks until the test ends, so any call that blocked the runtime would hang this test.
 #[test]
-fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
+fn a_replica_whose_state_hangs_never_blocks_the_runtime() {
     let (_running, daemon) = single();
     // `_key` is the channel's sender. Dropping it at the end of the test releases the state machine.
     let ((_key, gate), short) = (std::sync::mpsc::channel(), Duration::from_millis(100));
@@ -141,7 +141,7 @@ fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
 }
 
 #[test]
-fn case_api_9_a_join_succeeds_after_a_cancelled_one() {
+fn a_join_succeeds_after_a_cancelled_one() {
     let (_running, daemon) = single();
     block_on(async {
         // A join takes three polls. The rounds alternate between cancelling it after one poll and after two.

@@ -84,7 +84,7 @@ fn above((history, position): (u64, u64)) -> (u64, u64) {
 }
 
 #[test]
-fn case_api_12_each_new_leader_has_a_greater_token() {
+fn each_new_leader_has_a_greater_token() {
     let Some(lab) = cluster() else { return };
     let mut election = Election::new(&lab);
     let (leader, token) = election.agree(&ALL, (0, 0));

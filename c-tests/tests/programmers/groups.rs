@@ -165,7 +165,7 @@ fn fill(group: &Group) -> usize {
 }
 
 #[test]
-fn case_api_8_a_full_queue_is_an_error_and_try_send_still_works() {
+fn a_full_queue_is_an_error_and_try_send_still_works() {
     let (mut running, daemon) = tight();
     let mut group = Group::join(&daemon, "g").expect("a group");
     running.signal(nix::sys::signal::Signal::SIGSTOP);
@@ -177,7 +177,7 @@ fn case_api_8_a_full_queue_is_an_error_and_try_send_still_works() {
 }
 
 #[test]
-fn case_api_9_a_join_waits_for_the_queued_messages_of_a_dropped_handle() {
+fn a_join_waits_for_the_queued_messages_of_a_dropped_handle() {
     let Some(lab) = cluster() else { return };
     let group = Group::join(&on(&lab, 1), "g").expect("a group");
     lab.uplink(1).shape(20, c_tests::lab::DEEP_QUEUE);

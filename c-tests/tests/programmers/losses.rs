@@ -115,7 +115,7 @@ pub fn cluster_with_members() -> Option<Lab> {
 }
 
 #[test]
-fn case_api_2_a_member_list_counts_as_the_cluster() {
+fn a_member_list_counts_as_the_cluster() {
     let Some(lab) = cluster_with_members() else { return };
     let [first, second, _third] = written(&lab, |_| OnLoss::Continue);
     isolate(&lab, 1);
@@ -128,7 +128,7 @@ fn case_api_2_a_member_list_counts_as_the_cluster() {
 }
 
 #[test]
-fn case_api_2_a_multicast_configuration_must_give_the_cluster_size() {
+fn a_multicast_configuration_must_give_the_cluster_size() {
     let Some(lab) = Lab::new(1) else { return };
     let join = |rest: &str| {
         lab.node(1).write("/etc/corosync/corosync.conf", old_file(1, "", "mcastaddr: 226.94.1.1", rest));
@@ -142,7 +142,7 @@ fn case_api_2_a_multicast_configuration_must_give_the_cluster_size() {
 }
 
 #[test]
-fn case_api_3_starting_empty_is_reported_can_be_refused_and_replaces_no_update() {
+fn starting_empty_is_reported_can_be_refused_and_replaces_no_update() {
     let Some(lab) = cluster() else { return };
     let [first, second, third] = written(&lab, |_| OnLoss::Continue);
     lab.node(3).pause();
@@ -165,7 +165,7 @@ fn case_api_3_starting_empty_is_reported_can_be_refused_and_replaces_no_update()
 }
 
 #[test]
-fn case_api_4_the_newest_saved_copy_wins() {
+fn the_newest_saved_copy_wins() {
     let Some(lab) = cluster() else { return };
     let services = written(&lab, |_| OnLoss::Continue);
     let [oldest, middle, newest] = services.each_ref().map(|service| {
@@ -186,7 +186,7 @@ fn case_api_4_the_newest_saved_copy_wins() {
 }
 
 #[test]
-fn case_api_6_the_later_history_wins_and_the_other_side_can_keep_its_state() {
+fn the_later_history_wins_and_the_other_side_can_keep_its_state() {
     let Some(lab) = cluster() else { return };
     let keeps = |loss: &Loss| if matches!(loss, Loss::Discards { .. }) { OnLoss::Stop } else { OnLoss::Continue };
     let [first, second, third] = written(&lab, keeps);

@@ -52,7 +52,7 @@ fn join(lab: &Lab, node: usize) -> (Replica<Lock>, mpsc::Receiver<Option<u32>>) 
 }
 
 #[test]
-fn case_api_11_a_channel_survives_a_restore_and_reports_the_holders_departure() {
+fn a_channel_survives_a_restore_and_reports_the_holders_departure() {
     let Some(lab) = cluster() else { return };
     let ((first, _), (second, _)) = (join(&lab, 1), join(&lab, 2));
     assert_eq!([&first, &second].map(|replica| replica.wait_until_ready(TIMEOUT)), [Ok(()), Ok(())]);

@@ -107,7 +107,7 @@ fn make_install_reports_inherited_directories_and_prints_steps_that_work() {
 
 #[test]
 fn the_apt_line_installs_every_package_with_shared_libraries() {
-    let guide = read("docs/INSTALL.md");
+    let guide = read("docs/operating/INSTALL.md");
     let line = commands(&guide).into_iter().find(|line| line.contains("apt install ./")).expect("the command");
     let control = read("debian/control");
     let packages = control.lines().filter_map(|line| line.strip_prefix("Package: "));
@@ -120,6 +120,6 @@ fn the_troubleshooting_guide_explains_the_error_of_a_wrong_run_directory() {
     let (daemon, hello) = (Daemon::start(), compile(&source("../../examples/hello.c"), Against::Staged));
     let done = daemon.client(&hello).env("EVENSONG_RUN_DIR", daemon.dir().join("other")).run();
     let error = done.stderr.trim().strip_prefix("initialize: ").expect("the call fails");
-    let guide = read("docs/TROUBLESHOOTING.md");
+    let guide = read("docs/operating/TROUBLESHOOTING.md");
     assert!(guide.lines().any(|row| row.starts_with(&format!("| `{error}`")) && row.contains("EVENSONG_RUN_DIR")));
 }

@@ -86,7 +86,7 @@ fn an_ordinary_user_runs_kills_restarts_and_pauses_nodes() {
 }
 
 #[test]
-fn case_api_14_running_nodes_are_split_and_healed_again_and_again() {
+fn running_nodes_are_split_and_healed_again_and_again() {
     let host = Host::new();
     let mut sandbox = host.sandbox("").spawn();
     sandbox.expect_line("Ctrl-C");
@@ -105,7 +105,7 @@ fn case_api_14_running_nodes_are_split_and_healed_again_and_again() {
 }
 
 #[test]
-fn timed_case_api_14_a_pause_takes_the_failure_timeout() {
+fn timed_a_pause_takes_the_failure_timeout() {
     c_tests::stall::timed(Duration::from_secs(1), || {
         let (_, text) = Host::new().output("-- evensong sandbox pause 3");
         let milliseconds = text.split(' ').nth_back(1).and_then(|word| word.parse::<u32>().ok());
@@ -114,7 +114,7 @@ fn timed_case_api_14_a_pause_takes_the_failure_timeout() {
 }
 
 #[test]
-fn case_api_14_every_command_finds_its_node() {
+fn every_command_finds_its_node() {
     let lines = [
         "evensong history | grep -F '3 members'",
         "evensong report | grep -F 'matches the active configuration'",
@@ -132,7 +132,7 @@ fn case_api_14_every_command_finds_its_node() {
 }
 
 #[test]
-fn case_api_13_one_replica_is_enough_in_the_sandbox_that_the_crate_suggests() {
+fn one_replica_is_enough_in_the_sandbox_that_the_crate_suggests() {
     let command = "evensong sandbox --nodes 1 --";
     let front_page = fs::read_to_string(stage::root().join("ipc/client/src/lib.rs")).expect("a file");
     assert!(front_page.contains(&format!("{command} cargo run")));

@@ -1,4 +1,4 @@
-//! The replicated counter programs of docs/TUTORIAL.md survive a join, a partition and a merge.
+//! The replicated counter programs of docs/programming/TUTORIAL.md survive a join, a partition and a merge.
 
 use std::path::Path;
 
@@ -72,6 +72,6 @@ fn in_c() {
 #[test]
 fn the_tutorial_contains_the_current_example() {
     let read = |path: &str| std::fs::read_to_string(c_tests::stage::root().join(path)).expect("a file");
-    let (tutorial, program) = (read("docs/TUTORIAL.md"), read("ipc/client/examples/counter.rs"));
+    let (tutorial, program) = (read("docs/programming/TUTORIAL.md"), read("ipc/client/examples/counter.rs"));
     assert!(tutorial.contains(&format!("```rust\n{program}```")));
 }

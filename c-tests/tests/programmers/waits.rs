@@ -33,7 +33,7 @@ fn replicas(nodes: usize, settings: &str) -> Option<(Lab, Vec<Replica<Journal>>)
 }
 
 #[test]
-fn case_api_5_one_replica_restarts_while_another_is_stopped() {
+fn one_replica_restarts_while_another_is_stopped() {
     let Some((lab, mut replicas)) = replicas(5, "") else { return };
     replicas.truncate(4);
     // Stop the replica on node 1. It would otherwise be the donor, which sends its state to the restarted replica.
@@ -46,7 +46,7 @@ fn case_api_5_one_replica_restarts_while_another_is_stopped() {
 }
 
 #[test]
-fn case_api_5_a_stopped_replica_is_disconnected_instead_of_blocking_the_senders() {
+fn a_stopped_replica_is_disconnected_instead_of_blocking_the_senders() {
     for (setting, limit) in [("", Duration::from_secs(1)), ("replica_timeout_ms: 4000", Duration::from_secs(4))] {
         let limits = format!("reader_backlog_soft: 8M\nreader_timeout_ms: 600000\n{setting}");
         let Some((lab, replicas)) = replicas(3, &limits) else { return };
@@ -62,7 +62,7 @@ fn case_api_5_a_stopped_replica_is_disconnected_instead_of_blocking_the_senders(
 }
 
 #[test]
-fn case_api_5_an_error_names_the_replicas_that_it_waits_for() {
+fn an_error_names_the_replicas_that_it_waits_for() {
     let Some((_lab, mut replicas)) = replicas(2, "") else { return };
     replicas.iter_mut().for_each(|replica| replica.set_timeout(SHORT));
     let stopped = Member { node: 2, pid: std::process::id() };
@@ -77,7 +77,7 @@ fn case_api_5_an_error_names_the_replicas_that_it_waits_for() {
 }
 
 #[test]
-fn case_api_7_every_call_to_a_frozen_daemon_times_out() {
+fn every_call_to_a_frozen_daemon_times_out() {
     // `patient` keeps the default timeout, whereas calls through `daemon` time out after 2 s.
     let (mut running, patient) = tight();
     let daemon = patient.clone().with_timeout(Duration::from_secs(2));
@@ -106,7 +106,7 @@ fn case_api_7_every_call_to_a_frozen_daemon_times_out() {
 }
 
 #[test]
-fn case_api_7_a_connect_times_out_when_the_backlog_is_full() {
+fn a_connect_times_out_when_the_backlog_is_full() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join(SOCKET_NAME);
     let listener = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).expect("a socket");

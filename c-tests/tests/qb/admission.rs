@@ -47,7 +47,7 @@ fn the_daemon_listens_on_socket_files_if_libqb_is_configured_to_use_them() {
 }
 
 #[test]
-fn case_b05_uidgid_decides_access_and_files_are_private() {
+fn uidgid_decides_access_and_files_are_private() {
     let Some(lab) = single("") else { return };
     let node = lab.node(1);
     node.shell(&format!("install -m 755 '{}' /var/client", compile(&source("qb/client.c"), Against::System).display()));

@@ -11,7 +11,7 @@ fn shared_files(node: &Node) -> usize {
 }
 
 #[test]
-fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
+fn dead_clients_and_daemons_leave_nothing_behind() {
     let Some(lab) = single("") else { return };
     let node = lab.node(1);
     let descriptors = || fs::read_dir(format!("/proc/{}/fd", node.pid())).expect("the process runs").count();
@@ -36,7 +36,7 @@ fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
 }
 
 #[test]
-fn case_b07_damaged_ring_buffers_close_only_their_connection() {
+fn damaged_ring_buffers_close_only_their_connection() {
     let Some(lab) = single("") else { return };
     let (node, mut group) = (lab.node(1), Group::join(&lab, "healthy", &[1]));
     let all = [0, add_member(&mut group, node)];
@@ -64,7 +64,7 @@ fn case_b07_damaged_ring_buffers_close_only_their_connection() {
 }
 
 #[test]
-fn case_b07_a_full_file_system_refuses_only_new_clients() {
+fn a_full_file_system_refuses_only_new_clients() {
     let Some(lab) = single("") else { return };
     let node = lab.node(1);
     node.shell("mount -t tmpfs -o size=5m lab /dev/shm");
@@ -76,7 +76,7 @@ fn case_b07_a_full_file_system_refuses_only_new_clients() {
 }
 
 #[test]
-fn case_b09_a_client_that_never_reads_is_disconnected() {
+fn a_client_that_never_reads_is_disconnected() {
     let Some(lab) = single("reader_backlog_soft: 4194304\nreader_timeout_ms: 2000") else { return };
     let (node, mut group) = (lab.node(1), Group::join(&lab, "flood", &[1]));
     let all = [0, add_member(&mut group, node)];
@@ -112,7 +112,7 @@ fn malformed_requests_disconnect_and_unknown_ones_fail() {
 }
 
 #[test]
-fn case_c07_a_client_that_resizes_its_ring_buffers_is_refused() {
+fn a_client_that_resizes_its_ring_buffers_is_refused() {
     let Some(lab) = single("") else { return };
     let client = client(lab.node(1), "wrap").env("CLIENT_PAGE_SIZE", "2097152");
     assert_eq!(outcome(client.spawn()), "CS_ERR_LIBRARY");

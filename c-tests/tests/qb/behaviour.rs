@@ -67,7 +67,7 @@ fn a_blocked_sender_can_make_calls_and_loses_nothing() {
 }
 
 #[test]
-fn case_c07_messages_stay_intact_with_the_page_sizes_of_other_architectures() {
+fn messages_stay_intact_with_the_page_sizes_of_other_architectures() {
     let Some(lab) = single("") else { return };
     for page_size in ["16384", "65536"] {
         let client = client(lab.node(1), "wrap").env("CLIENT_PAGE_SIZE", page_size);

@@ -65,17 +65,17 @@ fn rejoin_a_shrunken_cluster(others: Engine) {
 }
 
 #[test]
-fn case_a03_last_man_standing_has_one_verdict() {
+fn last_man_standing_has_one_verdict() {
     rejoin_a_shrunken_cluster(Evensong);
 }
 
 #[test]
-fn case_a03_with_corosync() {
+fn with_corosync() {
     rejoin_a_shrunken_cluster(Corosync);
 }
 
 #[test]
-fn case_a04_corosync_inherits_no_stale_expected_votes() {
+fn corosync_inherits_no_stale_expected_votes() {
     if !Corosync.is_available() {
         return;
     }
@@ -92,7 +92,7 @@ fn case_a04_corosync_inherits_no_stale_expected_votes() {
 }
 
 #[test]
-fn case_a05a_a_restarted_node_shares_the_verdict_of_its_half() {
+fn a_restarted_node_shares_the_verdict_of_its_half() {
     for others in [Evensong, Corosync] {
         let Some(lab) = cluster(&[others, others, others, Evensong], LIST) else { return };
         for (number, rest, verdict) in
@@ -108,7 +108,7 @@ fn case_a05a_a_restarted_node_shares_the_verdict_of_its_half() {
 }
 
 #[test]
-fn case_a05b_a_tie_breaker_list_in_a_mixed_ring_is_warned_about() {
+fn a_tie_breaker_list_in_a_mixed_ring_is_warned_about() {
     let Some(lab) = cluster(&[Evensong, Evensong, Evensong, Corosync], LIST) else { return };
     (1..=3).for_each(|number| _ = lab.node(number).wait_for_log("auto_tie_breaker_node lists several nodes"));
 }
@@ -141,7 +141,7 @@ fn only_corosync_nodes_become_quorate_when_the_losing_half_re_forms() {
 }
 
 #[test]
-fn case_p5_two_node_is_ignored_with_three_nodes() {
+fn two_node_is_ignored_with_three_nodes() {
     let Some(lab) = cluster(&[Evensong; 3], "two_node: 1") else { return };
     lab.split(&[&[1, 2], &[3]]);
     expect(&lab, &[1, 2], "quorate 1");

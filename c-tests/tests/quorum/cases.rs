@@ -14,7 +14,7 @@ fn shown(lab: &Lab, number: usize, line: &str) -> String {
 }
 
 #[test]
-fn case_b47_the_nodes_of_a_cluster_shrunk_to_two_wait_for_each_other_at_the_start() {
+fn the_nodes_of_a_cluster_shrunk_to_two_wait_for_each_other_at_the_start() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config(""));
     lab.form(&[Engine::Evensong; 3]);
@@ -37,7 +37,7 @@ fn case_b47_the_nodes_of_a_cluster_shrunk_to_two_wait_for_each_other_at_the_star
 }
 
 #[test]
-fn case_b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
+fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(config("  two_node: 1").short_timeouts());
     lab.form(&[Engine::Evensong; 2]);
@@ -63,7 +63,7 @@ fn case_b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
 }
 
 #[test]
-fn case_b30_a_majority_keeps_quorum_when_one_pair_has_no_connectivity() {
+fn a_majority_keeps_quorum_when_one_pair_has_no_connectivity() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config("").short_timeouts());
     lab.form(&[Engine::Evensong; 3]);
@@ -90,7 +90,7 @@ fn case_b30_a_majority_keeps_quorum_when_one_pair_has_no_connectivity() {
 /// A node that was removed from the nodelist restarts with its old configuration file. The other nodes accept packets
 /// from unlisted addresses, but they do not accept its node id.
 #[test]
-fn case_b38_a_removed_node_that_is_not_blocked_causes_at_most_three_changes_and_no_quorum_loss() {
+fn a_removed_node_that_is_not_blocked_causes_at_most_three_changes_and_no_quorum_loss() {
     let Some(lab) = Lab::new(4) else { return };
     let open = || config("").short_timeouts().totem("block_unlisted_ips: no");
     let old = open().text(4);

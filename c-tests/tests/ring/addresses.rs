@@ -61,7 +61,7 @@ fn a_node_is_not_quorate_until_it_has_a_reachable_address() {
 }
 
 #[test]
-fn case_f01_a_reload_keeps_the_addresses_of_a_working_link() {
+fn a_reload_keeps_the_addresses_of_a_working_link() {
     for transport in ["udpu", "udp", "knet"] {
         let Some(lab) = named_pair(transport) else { return };
         lab.nodes().iter().for_each(|node| node.write("/etc/hosts", "10.88.0.1 node1\n10.88.0.2 node2\n"));
@@ -80,7 +80,7 @@ fn case_f01_a_reload_keeps_the_addresses_of_a_working_link() {
 }
 
 #[test]
-fn case_f02_mixed_address_families_are_named_or_avoided() {
+fn mixed_address_families_are_named_or_avoided() {
     for transport in ["udpu", "knet"] {
         let Some(lab) = named_pair(transport) else { return };
         let node = lab.node(1);

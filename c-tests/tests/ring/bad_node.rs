@@ -37,7 +37,7 @@ fn beside_corosync_only_the_node_that_receives_nothing_is_removed() {
 }
 
 #[test]
-fn case_r01_a_leased_ring_removes_a_node_with_heavy_loss() {
+fn a_leased_ring_removes_a_node_with_heavy_loss() {
     let fault = |lab: &Lab| {
         lab.loss(2, 80);
         drop_from_node_2(lab, "numgen random mod 100 < 80");

@@ -12,7 +12,7 @@ use super::loaded_ring;
 
 /// A node that was removed from the nodelist restarts with its old configuration file.
 #[test]
-fn case_b38_a_removed_node_does_not_disturb_the_ring() {
+fn a_removed_node_does_not_disturb_the_ring() {
     let Some(lab) = Lab::new(4) else { return };
     lab.configure(Config::default());
     let old = std::fs::read(lab.node(4).path("/etc/corosync/corosync.conf")).expect("the test wrote the file");
@@ -36,7 +36,7 @@ fn case_b38_a_removed_node_does_not_disturb_the_ring() {
 
 /// Damages the file that stores the last ring sequence number, or its file system, in various ways.
 #[test]
-fn case_b40_a_broken_state_file_neither_prevents_a_start_nor_repeats_a_ring_id() {
+fn a_broken_state_file_neither_prevents_a_start_nor_repeats_a_ring_id() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().short_timeouts());
     lab.start(&[1, 2], Engine::Evensong);
@@ -68,7 +68,7 @@ fn case_b40_a_broken_state_file_neither_prevents_a_start_nor_repeats_a_ring_id()
 
 /// Sends truncated frames, and frames whose member counts are too large or overflow when added, to a working ring.
 #[test]
-fn case_b79_truncated_and_invalid_frames_do_not_disturb_a_ring() {
+fn truncated_and_invalid_frames_do_not_disturb_a_ring() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default());
     lab.start(&[1, 2], Engine::Evensong);
@@ -125,7 +125,7 @@ fn frames() -> Vec<Vec<u8>> {
 
 /// The log file is a FIFO that is never read, like a stalled disk, and other processes keep every CPU busy.
 #[test]
-fn case_b89_a_stalled_log_and_busy_cpus_do_not_stop_the_token() {
+fn a_stalled_log_and_busy_cpus_do_not_stop_the_token() {
     let Some(lab) = Lab::new(2) else { return };
     let logging = "logging {\n  to_logfile: yes\n  logfile: /run/stalled\n  debug: on\n}";
     lab.configure(Config::default().section(logging));
@@ -154,7 +154,7 @@ fn case_b89_a_stalled_log_and_busy_cpus_do_not_stop_the_token() {
 
 /// On one node, the thread that stores the ring sequence number blocks from the start, as on a stalled disk.
 #[test]
-fn case_b89_a_stalled_state_directory_does_not_break_the_ring() {
+fn a_stalled_state_directory_does_not_break_the_ring() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default());
     // The daemon writes the number to `ringid_1.new` first. That is now a FIFO without a reader, so opening it blocks.
@@ -191,7 +191,7 @@ fn case_b89_a_stalled_state_directory_does_not_break_the_ring() {
 }
 
 #[test]
-fn case_b91_evs_reports_every_configuration_in_order_with_the_messages() {
+fn evs_reports_every_configuration_in_order_with_the_messages() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().short_timeouts());
     lab.form(&[Engine::Evensong; 3]);
@@ -219,7 +219,7 @@ fn case_b91_evs_reports_every_configuration_in_order_with_the_messages() {
 
 /// A client joins as early as it can on a node that starts while large messages are in flight.
 #[test]
-fn case_b95_a_member_that_joins_amid_large_messages_sees_its_join_first_and_no_partial_message() {
+fn a_member_that_joins_amid_large_messages_sees_its_join_first_and_no_partial_message() {
     let Some((lab, mut group)) = loaded_ring(3) else { return };
     group.talk(&[0, 1], 100, 200_000);
     let node = lab.node(3);

@@ -6,7 +6,7 @@ use c_tests::compile::{compile_as, source, Against};
 use c_tests::stage;
 
 #[test]
-fn case_r07_a_large_checkpoint_ends_no_daemon() {
+fn a_large_checkpoint_ends_no_daemon() {
     let Some(lab) = crate::stable_cluster() else { return };
     let heavy = compile_as(&source("lab/heavy.c"), "heavy-saf", |cc| {
         Against::Staged.arguments(&stage::usr(), cc);

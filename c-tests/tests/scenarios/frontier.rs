@@ -1,4 +1,4 @@
-//! Measures the frontier (docs/CONTRACT.md) of both daemons. `EVENSONG_FRONTIER` selects the rows whose names contain
+//! Measures the frontier (docs/internals/CONTRACT.md) of both daemons. `EVENSONG_FRONTIER` selects the rows whose names contain
 //! it.
 //!
 //! Each run is saved in `target/frontier` under a hash of the daemon and the scenario. An interrupted measurement thus

@@ -1,4 +1,4 @@
-//! Checks the membership contract (docs/CONTRACT.md) on real daemons, with corosync as the reference. The scenarios and
+//! Checks the membership contract (docs/internals/CONTRACT.md) on real daemons, with corosync as the reference. The scenarios and
 //! checks are those of the simulator.
 //!
 //! `EVENSONG_SCENARIO` names one file to play instead of all in `tools/contract/scenarios`. `EVENSONG_KIND`,

@@ -253,6 +253,6 @@ fn a_cut_off_node_gives_up_its_resource_no_later_than_on_corosync() {
 
 #[test]
 #[ignore = "takes five minutes: make test-slow"]
-fn case_mem_1_the_loser_of_a_tie_gives_up_its_resource_no_later_than_on_corosync() {
+fn the_loser_of_a_tie_gives_up_its_resource_no_later_than_on_corosync() {
     assert_as_safe_as_corosync(2, None);
 }

@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn case_ops_9_a_refusal_says_which_group_counts() {
+    fn a_refusal_says_which_group_counts() {
         assert!(hint(Status::Access).contains("Only the primary group counts"));
     }
 

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_vm_3_the_wait_times_out_only_without_answers() {
+    fn the_wait_times_out_only_without_answers() {
         let ((sender, result), timeout) = (std::sync::mpsc::channel(), Duration::from_secs(1));
         let (thread_sender, began) = (sender.clone(), Instant::now());
         std::thread::spawn(move || {

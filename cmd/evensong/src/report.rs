@@ -160,7 +160,7 @@ attrd        3  node1 node2 node3
     }
 
     #[test]
-    fn case_u08_a_mixed_ring_shows_what_each_member_runs() {
+    fn a_mixed_ring_shows_what_each_member_runs() {
         let mut snapshot = healthy();
         snapshot.nodes[2].daemon = Some(Daemon { implementation: "corosync".to_owned(), ..Daemon::default() });
         let expected = "\nVersion   corosync on node3\n          evensong 0.3.0+1a on node1, node2\n\

@@ -1,4 +1,4 @@
-//! The timeouts of fast membership, evensong's failure detection (see `docs/FAILOVER.md`).
+//! The timeouts of fast membership, evensong's failure detection (see `docs/concepts/FAILOVER.md`).
 
 use super::TotemOptions;
 use crate::time::Span;

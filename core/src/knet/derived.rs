@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn case_key_5_forged_and_replayed_packets_cost_few_derivations() {
+    fn forged_and_replayed_packets_cost_few_derivations() {
         let mut receiver = Receiver::default();
         // The keys of phases 0 and 1 are cached even for forged packets. Distant phases get `TRIES` (16) derivations.
         assert_eq!(receiver.offer(&[0, 1].repeat(1000), false), (0, 2));

@@ -1,4 +1,4 @@
-//! Session keys: authenticated encryption of one ring's frames, with a key for each sender (docs/KNET.md).
+//! Session keys: authenticated encryption of one ring's frames, with a key for each sender (docs/concepts/KNET.md).
 //!
 //! This evensong extension is faster than libknet's encryption format (the *envelope*) and rejects replays. A session
 //! lasts as long as its ring. To *seal* a packet is to encrypt and authenticate it, and to *open* is the reverse. A

@@ -6,7 +6,7 @@
 //!
 //! Plain Totem needs one timeout to notice a lost token and a second one to find the failed node. With fast membership,
 //! the members poll each other directly while the token is late. They also exchange timed promises, which ensure that a
-//! cut-off node loses quorum before the others remove it. `docs/PROTOCOL.md` has the full design.
+//! cut-off node loses quorum before the others remove it. `docs/internals/PROTOCOL.md` has the full design.
 //!
 //! # Terms
 //!

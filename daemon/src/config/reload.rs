@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn case_f01_a_member_keeps_the_id_that_was_derived_from_its_name() {
+    fn a_member_keeps_the_id_that_was_derived_from_its_name() {
         let text = FILE.replace("nodeid: 2\nring0_addr: 127.0.0.2", "ring0_addr: b");
         let load = |host: Host, before: Option<&Keys>| {
             let outcome = load_text(text.as_bytes(), &Arc::from(Path::new("t")), "test", &host, before);

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_l01_the_loop_hardly_spins_on_the_cpu_of_a_caller() {
+    fn the_loop_hardly_spins_on_the_cpu_of_a_caller() {
         // Every spin fails. With calls, the backoff reaches 256 after a few spins, and about 10,000 / 256 = 39 more
         // spins follow. Without calls, the loop spins every time.
         for (is_call, expected) in [(true, 40..50), (false, 10_000..10_001)] {

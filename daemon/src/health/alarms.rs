@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn case_vm_7_a_stall_has_one_begin_and_one_end_with_its_whole_duration() {
+    fn a_stall_has_one_begin_and_one_end_with_its_whole_duration() {
         let waits_for: [&[u32]; 3] = [&[], &[3], &[2, 3]];
         let recorded = play(|at| ((2..17).contains(&at).then(|| (Kind::Delivery, waits_for[at as usize / 6])), &[]));
         // The stall is noticed at second 2 and recorded at the next update. Its duration counts from
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn case_vm_7_an_absence_ends_when_the_node_is_back() {
+    fn an_absence_ends_when_the_node_is_back() {
         let recorded = play(|at| match at {
             0..10 => (Some((Kind::Frozen, &[3])), &[3]),
             10..20 => (Some((Kind::Silent, &[3])), &[3]),

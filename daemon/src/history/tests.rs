@@ -130,7 +130,7 @@ fn a_crash_that_the_sentinel_recorded_is_shown_once_and_hides_no_later_host_rese
 }
 
 #[test]
-fn case_vm_4_the_clock_of_a_paused_guest_is_corrected_from_rings_that_other_nodes_recorded() {
+fn the_clock_of_a_paused_guest_is_corrected_from_rings_that_other_nodes_recorded() {
     let dir = tempfile::tempdir().expect("a directory");
     let ring =
         |node, second: u64, id: &str| record(node, 1000 * second, event::MEMBERSHIP, &format!("Ring {id}, some"));

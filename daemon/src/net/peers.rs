@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn case_f01_a_lookup_changes_addresses_only_on_a_link_that_does_not_work() {
+    fn a_lookup_changes_addresses_only_on_a_link_that_does_not_work() {
         for (name, old, moved) in [("a", "10.0.0.1", "10.0.1.9 10.0.0.2"), ("b", "10.0.0.2", "10.0.0.1 10.0.1.9")] {
             let mut peers = resolved("10.0.0.1", "10.0.0.2");
             let log = answer(&mut peers, name, "10.0.1.9", PEER);
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn case_f01_a_reload_changes_addresses_only_on_a_link_that_does_not_work() {
+    fn a_reload_changes_addresses_only_on_a_link_that_does_not_work() {
         let old = resolved("10.0.0.1", "10.0.0.2");
         // `idle` lists the addresses that are expected if the link does not work.
         for (own, peer, warnings, idle) in [
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn case_f02_a_link_uses_a_shared_family_or_reports_the_mismatch() {
+    fn a_link_uses_a_shared_family_or_reports_the_mismatch() {
         for (own, peer, expected, errors) in [
             ("10.0.0.1 fd00::1", "10.0.0.2", "10.0.0.1 10.0.0.2", 0),
             ("10.0.0.1", "10.0.0.2 fd00::2", "10.0.0.1 10.0.0.2", 0),

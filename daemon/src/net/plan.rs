@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn case_c12_the_group_follows_the_sign_of_char() {
+    fn the_group_follows_the_sign_of_char() {
         let name = "\u{e9}";
         let (signed, unsigned) = (group_of(name.bytes().map(|byte| byte as i8), false), group_of(name.bytes(), false));
         assert_eq!([signed, unsigned].map(|group| group.to_string()), ["ff15::ff2f", "ff15::22f"]);

@@ -1,7 +1,7 @@
 //! Passes a daemon's outstanding promises on to the next daemon on this host.
 //!
 //! A *promise* is a time-limited guarantee to another node that this node will not be quorate in a ring without it
-//! (`docs/PROTOCOL.md`, "The safety rule"). Promises stay binding across a restart of the daemon, and end with a
+//! (`docs/internals/PROTOCOL.md`, "The safety rule"). Promises stay binding across a restart of the daemon, and end with a
 //! reboot.
 //!
 //! A file in the run directory names the holders and their times. The daemon updates it before it makes a promise, so

@@ -1,4 +1,4 @@
-//! Keeps the socket readable exactly while an event is pending; `docs/DISPATCH.md` has the contract.
+//! Keeps the socket readable exactly while an event is pending; `docs/programming/DISPATCH.md` has the contract.
 //!
 //! The daemon sends a byte for the first event after the client has armed the socket. The client leaves the byte in the
 //! socket until it takes the last event. It then arms the socket again and empties it, before the callback runs.

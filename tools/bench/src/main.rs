@@ -95,7 +95,7 @@ struct Cli {
     /// Keep the other sections of the report in the output directory
     #[arg(long)]
     update: bool,
-    /// Regenerate the documentation from docs/performance/bench.json and exit
+    /// Regenerate the documentation from docs/reference/performance/bench.json and exit
     #[arg(long)]
     docs: bool,
     /// Alternating runs of each test

@@ -11,9 +11,9 @@ use crate::section::Section;
 use crate::{plot, summary, table};
 
 /// The directory of the published report and its plots, in the source tree.
-pub const PUBLISHED: &str = "docs/performance";
+pub const PUBLISHED: &str = "docs/reference/performance";
 pub const JSON: &str = "bench.json";
-const PAGES: [&str; 3] = ["docs/PERFORMANCE.md", "docs/performance/TABLES.md", "README.md"];
+const PAGES: [&str; 3] = ["docs/concepts/PERFORMANCE.md", "docs/reference/performance/TABLES.md", "README.md"];
 const BEGIN: &str = "<!-- bench:";
 const END: &str = "<!-- /bench -->";
 
@@ -64,7 +64,7 @@ pub fn update_docs(root: &Path) -> Result<(), String> {
     write(docs(root)?)
 }
 
-/// Generates the pages, and the plots that `docs/PERFORMANCE.md` shows, without writing them.
+/// Generates the pages, and the plots that `docs/concepts/PERFORMANCE.md` shows, without writing them.
 fn docs(root: &Path) -> Result<Files, String> {
     let report = load(&root.join(PUBLISHED).join(JSON))?.for_readers();
     let mut files = Files::new();
@@ -97,7 +97,7 @@ fn block(name: &str, report: &Report) -> Result<String, String> {
         ("machine", _) => Ok(table::machine(report)),
         ("tables", _) => Ok(table::markdown(report)),
         (_, Some(section)) => Ok(match plot::svg(report, section) {
-            Some(_) => format!("![{}](performance/{name}.svg)", section.spec().title),
+            Some(_) => format!("![{}](../reference/performance/{name}.svg)", section.spec().title),
             None => "Not measured in this result set.".to_owned(),
         }),
         (_, None) => summary::markdown(name, report).ok_or_else(|| format!("there is no block {name}")),

@@ -1,4 +1,4 @@
-//! Writes the "Headers" section of `docs/COMPAT.md`: the legacy headers in `include/legacy`, and the upstream headers
+//! Writes the "Headers" section of `docs/reference/COMPAT.md`: the legacy headers in `include/legacy`, and the upstream headers
 //! that evensong does not provide.
 
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! Generates `docs/COMPAT.md`. The page lists the functions of upstream's client libraries, says for each whether
+//! Generates `docs/reference/COMPAT.md`. The page lists the functions of upstream's client libraries, says for each whether
 //! evensong implements it, and lists the headers.
 //!
 //! `ffi/abi/upstream.tsv` lists upstream's exports. `ffi/abi/libraries.tsv` and each library's `.versions` file list
@@ -39,12 +39,12 @@ fn root() -> PathBuf {
 
 fn bring_up_to_date(check: bool) -> Result<(), String> {
     let text = page::text(&table::read(&root())?) + &headers::section(&root())?;
-    let path = root().join("docs/COMPAT.md");
+    let path = root().join("docs/reference/COMPAT.md");
     if std::fs::read_to_string(&path).is_ok_and(|committed| committed == text) {
         return Ok(());
     }
     if check {
-        return Err("docs/COMPAT.md is not up to date; run cargo run -p evensong-compat".to_owned());
+        return Err("docs/reference/COMPAT.md is not up to date; run cargo run -p evensong-compat".to_owned());
     }
     std::fs::write(&path, text).map_err(|error| format!("{}: {error}", path.display()))
 }
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_a19_stubs_do_not_count_as_implemented() {
+    fn stubs_do_not_count_as_implemented() {
         // A19 in the test's name is an entry of `docs/CASES.md`.
         let page = page::text(&table::read(&root()).expect("the symbol lists"));
         for (library, counts) in [("libcoroipcc.so.4", "| 0 of 12 | 0 | 12 |"), ("libcfg.so.6", "| 11 of 12 | 1 | 0 |")]

@@ -1,4 +1,4 @@
-//! Renders the tables of libraries and functions in `docs/COMPAT.md`.
+//! Renders the tables of libraries and functions in `docs/reference/COMPAT.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -18,10 +18,10 @@ A statically linked client contains upstream's library, so the daemon must imple
 | client linked statically against | served |
 |---|---|
 | openais of July 2005 (evs) and 0.80 to 0.80.6 (evs and cpg), 32-bit and 64-bit | yes, over `libais.socket` |
-| openais 0.70 to 0.78 | in part; see [LEGACY.md](LEGACY.md) |
+| openais 0.70 to 0.78 | in part; see [LEGACY.md](../programming/LEGACY.md) |
 | corosync 0.92 (evs and cpg), 32-bit and 64-bit | yes, over `libcorosync.socket` |
 | corosync 1 (evs and cpg), 32-bit and 64-bit | yes, over `corosync.ipc` |
-| corosync 3, and 2.4 in part | yes, over [the IPC of libqb](CLIENTS.md#programs-with-corosyncs-libraries) |
+| corosync 3, and 2.4 in part | yes, over [the IPC of libqb](../programming/CLIENTS.md#programs-with-corosyncs-libraries) |
 
 ## Shared libraries
 
@@ -32,13 +32,13 @@ are exported so that programs load, and do not count as implemented.
 
 const ABSENT: &str = "
 AMF is not served: its functions in `libSaAmf` and `libais` fail. The other SA Forum libraries are described in
-[SAF-CLIENTS.md](SAF-CLIENTS.md); their clients must be linked dynamically.
+[SAF-CLIENTS.md](../programming/SAF-CLIENTS.md); their clients must be linked dynamically.
 
 Not provided: the daemon's internal libraries (`libcoroipcs`,
 `liblogsys`, `libtotem`, `libtotem_pg`), and `libOpenaisCfg.so.1`, the predecessor of `libcfg.so.2`.
 Keep corosync's `libtotem_pg.so.4` to run evsverify and cpgverify of 1.4, which take only SHA-1 from it.
 
-Of the development releases, only libevs and libcpg are served; some need a [variable](LEGACY.md). Not served:
+Of the development releases, only libevs and libcpg are served; some need a [variable](../programming/LEGACY.md). Not served:
 
 | soname | libraries |
 |---|---|

@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_a18_every_option_is_drawn() {
+    fn every_option_is_drawn() {
         let ids = [1, 2, 3, 4].map(NodeId);
         let drawn: String = (0..200)
             .map(|seed| Rule::draw(seed).options(&ids, 0))

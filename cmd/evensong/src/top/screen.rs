@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn case_u11_a_long_problem_text_is_wrapped_and_still_names_the_node() {
+    fn a_long_problem_text_is_wrapped_and_still_names_the_node() {
         let mut snapshot = alone();
         snapshot.problems[0].what = format!("{}waiting for node 3", "Message delivery stalled. ".repeat(3));
         assert!(shown(&mut Screen::new(snapshot, SECOND), 80, 24)[2].ends_with("waiting for node 3"));

@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn case_l01_probes_find_the_window_of_a_client_and_rarely_delay_it() {
+    fn probes_find_the_window_of_a_client_and_rarely_delay_it() {
         let mut length = BurstLength::default();
         for window in [10, 1] {
             let bursts = Vec::from_iter((0..100_000).map(|_| burst(&mut length, window)));

@@ -1,5 +1,5 @@
 //! The votequorum service: a ring is quorate if it has more than half of the votes, or if an option grants it quorum
-//! (docs/QUORUM.md).
+//! (docs/concepts/QUORUM.md).
 //!
 //! The *verdict* is whether a ring is quorate, and the *threshold* is the number of votes needed for that. Evensong
 //! nodes append a [`report`] to their nodeinfo messages, so that all members can compute the verdict from the same

@@ -97,7 +97,7 @@ fn a_link_fault_is_located_at_a_node_a_pair_or_the_switch() {
 }
 
 #[test]
-fn case_vm_8_overload_explains_the_slow_links_of_its_node_and_no_others() {
+fn overload_explains_the_slow_links_of_its_node_and_no_others() {
     let (slow, busy) = ((1, Slow, Some(0), &[2, 3][..]), [1, 3].map(|node| (node, Overloaded, None, &[][..])));
     expect(3, 3, &[slow, (3, Lossy, Some(0), &[2]), busy[0], busy[1]], Overloaded, &[1, 3], "n1, n3 are overloaded");
     let problems = diagnose_summaries(&layout(3), &summaries(3, &[slow, busy[1]]));

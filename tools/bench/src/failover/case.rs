@@ -63,7 +63,7 @@ pub enum Extra {
 }
 
 impl Extra {
-    /// The row's name and its goal, which the membership contract (`docs/CONTRACT.md`) sets.
+    /// The row's name and its goal, which the membership contract (`docs/internals/CONTRACT.md`) sets.
     pub fn row(self, ring: Ring, case: Case) -> (String, Goal) {
         let bounds = ring.cluster().bounds();
         let (figure, bound) = match self {

@@ -1,4 +1,4 @@
-//! Checks flow control (`docs/FLOW-CONTROL.md`) from the view of the [workload](crate::workload) programs: senders make
+//! Checks flow control (`docs/concepts/FLOW-CONTROL.md`) from the view of the [workload](crate::workload) programs: senders make
 //! progress, backlogs stay bounded, and no reader is disconnected without cause.
 //!
 //! A reader's *backlog* is its unread messages in the daemon. Above the soft limit, its node announces a *hold*, which

@@ -1,4 +1,4 @@
-//! Checks the membership contract (`docs/CONTRACT.md`) in the simulator.
+//! Checks the membership contract (`docs/internals/CONTRACT.md`) in the simulator.
 //!
 //! Each scenario of `evensong-contract` is played with evensong on all hosts. For comparison it is also played in a
 //! *reference run*, in which all hosts emulate corosync.

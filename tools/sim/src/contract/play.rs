@@ -1,4 +1,4 @@
-//! Plays one scenario of the membership contract (`docs/CONTRACT.md`) in a simulated cluster, and returns the events
+//! Plays one scenario of the membership contract (`docs/internals/CONTRACT.md`) in a simulated cluster, and returns the events
 //! that its clients received.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};

@@ -170,7 +170,7 @@ fn a_node_that_receives_nothing_costs_no_more_than_on_corosync() {
 }
 
 #[test]
-fn case_r01_a_lossy_node_costs_no_more_than_on_corosync() {
+fn a_lossy_node_costs_no_more_than_on_corosync() {
     assert_like_corosync(3, 120, |case, scenario| {
         let loss = [30, 50, 80, 90, 95][case.seed as usize % 5];
         case.lose(scenario, [(loss, 0), (0, loss), (loss, loss)][case.seed as usize / 15 % 3]);
@@ -178,7 +178,7 @@ fn case_r01_a_lossy_node_costs_no_more_than_on_corosync() {
 }
 
 #[test]
-fn case_b30_a_broken_path_costs_no_more_than_on_corosync() {
+fn a_broken_path_costs_no_more_than_on_corosync() {
     assert_like_corosync(4, 32, |case, scenario| {
         let other = (case.bad + 1) % case.hosts;
         scenario.cut_one_way(other, case.bad);
@@ -222,7 +222,7 @@ fn trickle(case: Case, slow: &[usize]) {
 }
 
 #[test]
-fn case_r02_old_frames_do_not_keep_a_node_on_its_ring() {
+fn old_frames_do_not_keep_a_node_on_its_ring() {
     for knet in [false, true] {
         Case::all(3, 1, Corosync::Nowhere, knet).for_each(|case| trickle(case, &[case.bad]));
         let five = Case::all(5, 1, Corosync::Nowhere, knet).step_by(3);

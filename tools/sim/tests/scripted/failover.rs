@@ -1,4 +1,4 @@
-//! Checks the targets of fast membership (`docs/FAILOVER.md`) at 3 and 16 nodes, with the default failure timeout and
+//! Checks the targets of fast membership (`docs/concepts/FAILOVER.md`) at 3 and 16 nodes, with the default failure timeout and
 //! with 1000 ms.
 //!
 //! Hosts are numbered from 0, but member lists hold node ids, which start at 1. A path that drops large frames is
@@ -126,7 +126,7 @@ fn a_node_that_is_cut_off_briefly_stays() {
     }
 }
 
-/// These are the times of `docs/FAILOVER.md`, which are longer than the contract demands.
+/// These are the times of `docs/concepts/FAILOVER.md`, which are longer than the contract demands.
 #[test]
 fn three_nodes_survive_the_longest_documented_silence_and_hang() {
     for case in Case::all().filter(|case| case.nodes == 3) {
@@ -218,7 +218,7 @@ fn with_a_budget_a_large_ring_removes_a_node_that_flaps() {
     assert_eq!(scenario.members(0).len(), LARGE.nodes - 1);
 }
 
-/// The outages are the longest silences that `docs/FAILOVER.md` says never remove a node: 0.65 s with a failure timeout
+/// The outages are the longest silences that `docs/concepts/FAILOVER.md` says never remove a node: 0.65 s with a failure timeout
 /// of 1 s, and otherwise (0.99 × timeout) - 1 s.
 #[test]
 fn a_large_ring_survives_the_longest_documented_outage() {

@@ -52,7 +52,7 @@ fn delivered(scenario: &mut Scenario) -> u64 {
 }
 
 #[test]
-fn case_f04_data_leaves_a_congested_or_lossy_link_once_and_returns_once() {
+fn data_leaves_a_congested_or_lossy_link_once_and_returns_once() {
     let congested =
         |ramp, delay| Lane { congestion: Congestion { from: 0, ramp, delay, until: NEVER }, ..Lane::default() };
     // `loss` is in parts per million.
@@ -138,7 +138,7 @@ fn the_rings_own_flood_impairs_no_link() {
 }
 
 #[test]
-fn case_r01_a_node_whose_only_link_loses_most_packets_stays_out() {
+fn a_node_whose_only_link_loses_most_packets_stays_out() {
     for (seed, plain_hosts) in (1..=3).flat_map(|seed| [(seed, 1), (seed, 0)]).take(rounds(6) as usize) {
         let mut options = Options { seed, plain_hosts, ..Scenario::options(3) };
         (options.totem.token, options.link.delay, options.load.think) = (Some(3000), MILLI, 500 * MILLI);

@@ -127,7 +127,7 @@ fn no_nonce_repeats_under_a_session_key() {
 /// run repeats the first, with the same ring ids and counters, so only the other nodes' salts can make the session keys
 /// differ.
 #[test]
-fn case_key_1_no_key_repeats_when_one_node_is_reverted_with_its_generator() {
+fn no_key_repeats_when_one_node_is_reverted_with_its_generator() {
     let keys = |rule_off, reverted| {
         let world = churn(1, rule_off, reverted);
         assert_eq!(world.wrong, None, "{reverted:?}");

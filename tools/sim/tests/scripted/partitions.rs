@@ -9,7 +9,7 @@ use evensong_sim::scenario::{rounds, Scenario};
 /// B16: after a merge, clients received many configuration changes instead of one, with member lists that no node ever
 /// had.
 #[test]
-fn case_b16_partitions_and_merges_cost_each_group_one_change() {
+fn partitions_and_merges_cost_each_group_one_change() {
     let mut options = Scenario::options(3);
     options.load.cpg = 5;
     options.load.groups = 1;
@@ -31,7 +31,7 @@ fn case_b16_partitions_and_merges_cost_each_group_one_change() {
 
 /// B28: two nodes were partitioned while the third died, and then rejected each other forever.
 #[test]
-fn case_b28_two_nodes_merge_after_a_partition_in_which_the_third_died() {
+fn two_nodes_merge_after_a_partition_in_which_the_third_died() {
     for round in 0..u64::from(rounds(30)) {
         let mut scenario = Scenario::new(3);
         scenario.wait_for_one_ring(1500);
@@ -58,7 +58,7 @@ fn case_b28_two_nodes_merge_after_a_partition_in_which_the_third_died() {
 
 /// B30: two nodes cannot reach each other, while the others reach both. corosync re-forms the ring again and again.
 #[test]
-fn case_b30_one_broken_path_causes_at_most_three_membership_changes() {
+fn one_broken_path_causes_at_most_three_membership_changes() {
     for (hosts, one, other) in [(3, 0, 2), (3, 0, 1), (3, 1, 2), (5, 0, 4), (5, 1, 2)] {
         for both in [true, false] {
             let mut scenario = Scenario::new(hosts);
@@ -84,7 +84,7 @@ fn case_b30_one_broken_path_causes_at_most_three_membership_changes() {
 /// B38: a node that was removed from the nodelist disrupted the others, which accepted its packets but sent it nothing.
 /// A one-way cut models that.
 #[test]
-fn case_b38_a_node_that_receives_nothing_causes_at_most_three_membership_changes() {
+fn a_node_that_receives_nothing_causes_at_most_three_membership_changes() {
     let mut scenario = Scenario::new(4);
     scenario.wait_for_one_ring(1500);
     scenario.stop(3);
@@ -104,7 +104,7 @@ fn case_b38_a_node_that_receives_nothing_causes_at_most_three_membership_changes
 /// B36: corosync aborted on assertions when a network recovered. This runs half an hour of cuts, crashes and starts.
 /// After each repair, all nodes must form one ring.
 #[test]
-fn case_b36_half_an_hour_in_which_something_fails_every_other_second() {
+fn half_an_hour_in_which_something_fails_every_other_second() {
     let mut options = Scenario::options(3);
     options.load.think = 200_000_000;
     let mut scenario = Scenario::with(options);

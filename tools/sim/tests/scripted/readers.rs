@@ -1,4 +1,4 @@
-//! Slow and stalled readers (`docs/FLOW-CONTROL.md`). In every test, the flow-control checker also verifies that
+//! Slow and stalled readers (`docs/concepts/FLOW-CONTROL.md`). In every test, the flow-control checker also verifies that
 //! backlogs stay bounded and that each disconnect is justified.
 //!
 //! When a reader's backlog exceeds the soft limit, its node announces a *hold*, which blocks the group's heavy senders
@@ -58,7 +58,7 @@ fn nobody_waits_for_a_stalled_reader_below_the_soft_limit() {
 }
 
 #[test]
-fn case_r03_a_transfer_of_128_mib_passes_a_member_that_stalls_for_30_s() {
+fn a_transfer_of_128_mib_passes_a_member_that_stalls_for_30_s() {
     let transfer = Spec { count: 1343, ..Spec::sender(0, 1, 300, 100_000) };
     let scenario = Scenario::loaded(with_defaults(&[stalled(30_000), transfer, Spec::sender(2, 1, 5, 100)]), 30_100);
     let (reader, sender, light) = (scenario.program(0), &scenario.program(1).stats, &scenario.program(2).stats);
@@ -68,7 +68,7 @@ fn case_r03_a_transfer_of_128_mib_passes_a_member_that_stalls_for_30_s() {
 }
 
 #[test]
-fn case_r03_a_member_that_blocks_a_sender_for_30_s_stays_connected() {
+fn a_member_that_blocks_a_sender_for_30_s_stays_connected() {
     let readers = ReaderLimits { timeout: ReaderLimits::default().timeout, ..SMALL };
     let programs = [stalled(31_000), Spec { count: 500, ..Spec::sender(0, 1, 1000, 10_000) }];
     let scenario = Scenario::loaded(Options { readers, ..with_defaults(&programs) }, 32_000);
@@ -78,7 +78,7 @@ fn case_r03_a_member_that_blocks_a_sender_for_30_s_stays_connected() {
 }
 
 #[test]
-fn case_r04_a_slow_member_blocks_only_the_heavy_sender_of_its_group() {
+fn a_slow_member_blocks_only_the_heavy_sender_of_its_group() {
     for (host, evs) in [(0, false), (1, false), (2, true)] {
         let reader = Spec { read_time: 500 * MILLI, ..slow() };
         let programs = [reader, Spec::sender(0, 1, 1000, 10_000), Spec::sender(host, 1, 20, 1000)];

@@ -21,7 +21,7 @@ fn assert_no_stale_members(scenario: &Scenario, host: usize) {
 
 /// B12: a node joined and left within one service synchronization, and its processes stayed in the other nodes' groups.
 #[test]
-fn case_b12_a_node_that_joins_briefly_leaves_no_stale_group_members() {
+fn a_node_that_joins_briefly_leaves_no_stale_group_members() {
     for kills in [false, true] {
         let mut scenario = Scenario::new(3);
         (0..3).for_each(|host| scenario.world.hosts[host].config_version = 2);
@@ -80,7 +80,7 @@ fn orders(hosts: &[usize]) -> Vec<Vec<usize>> {
 
 /// B26: after restarts in a certain order, two nodes could not agree.
 #[test]
-fn case_b26_restarts_in_every_order() {
+fn restarts_in_every_order() {
     let orders = orders(&[0, 1, 2, 3]);
     for (descending, every) in [(false, 1), (true, 1)] {
         let mut options = Scenario::options(4);
@@ -103,7 +103,7 @@ fn case_b26_restarts_in_every_order() {
 
 /// B32: a node that was paused or restarted rejoined only after minutes, and failure detection was slow afterwards.
 #[test]
-fn case_b32_after_a_pause_a_node_is_back_at_once() {
+fn after_a_pause_a_node_is_back_at_once() {
     let mut scenario = Scenario::new(2);
     scenario.wait_for_one_ring(1500);
     scenario.pause(0, 60_000);
@@ -134,7 +134,7 @@ fn ring(scenario: &Scenario) -> RingId {
 /// B40: ring sequence numbers near their maximum. The largest stored value that a node accepts leaves room for more
 /// rings than will ever form, and nodes with very different values merge and split normally.
 #[test]
-fn case_b40_large_ring_sequence_numbers_do_not_prevent_merges() {
+fn large_ring_sequence_numbers_do_not_prevent_merges() {
     let large = 1 << 48;
     let files = [[large, 0, 0], [0, large, large - 5], [1000, 0, large], [large; 3], [4, 1 << 56, u64::MAX]];
     for stored in files {
@@ -180,7 +180,7 @@ fn forge(scenario: &mut Scenario, from: u32, ring_seq: u64) {
 
 /// B40: a forged join with an excessive ring sequence number is ignored.
 #[test]
-fn case_b40_a_forged_join_does_not_use_up_the_ring_numbers() {
+fn a_forged_join_does_not_use_up_the_ring_numbers() {
     for from in [2, 9] {
         let mut scenario = Scenario::new(3);
         scenario.wait_for_one_ring(1500);
@@ -202,7 +202,7 @@ fn case_b40_a_forged_join_does_not_use_up_the_ring_numbers() {
 /// beyond that each join advances the ring's number only by a bounded step. A node that restarts afterwards still
 /// merges with the others.
 #[test]
-fn case_b40_an_accepted_forged_join_locks_no_node_out() {
+fn an_accepted_forged_join_locks_no_node_out() {
     let mut scenario = Scenario::new(3);
     scenario.wait_for_one_ring(1500);
     for ring_seq in [1 << 48, 1 << 50, 1 << 56] {
@@ -223,7 +223,7 @@ fn case_b40_an_accepted_forged_join_locks_no_node_out() {
 /// B95: a node started during traffic, and a client on it joined a group immediately. The client received partial
 /// messages, or received membership changes in the wrong order.
 #[test]
-fn case_b95_a_client_that_joins_immediately_receives_its_own_join_first() {
+fn a_client_that_joins_immediately_receives_its_own_join_first() {
     let mut options = Scenario::options(3);
     options.load.longest = 200_000;
     options.load.long = 500_000;

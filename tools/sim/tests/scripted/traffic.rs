@@ -8,7 +8,7 @@ use evensong_sim::world::World;
 /// B14: messages that a node had sent before a pause were delivered before the change that announced its return, or a
 /// partly sent message blocked service synchronization.
 #[test]
-fn case_b14_messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
+fn messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
     let mut options = Scenario::options(2);
     options.load.burst = 20;
     options.load.long = 200_000;
@@ -31,7 +31,7 @@ fn case_b14_messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
 /// B34: data arrived almost a second after the token, and after `fail_recv_const` rotations a node was declared unable
 /// to receive.
 #[test]
-fn case_b34_late_data_causes_no_membership_change() {
+fn late_data_causes_no_membership_change() {
     for late_host in 0..3 {
         let mut options = Scenario::options(3);
         options.totem.token = Some(5000);
@@ -57,7 +57,7 @@ fn case_b34_late_data_causes_no_membership_change() {
 /// RECEIVE" and leaves the ring, the others continue, and it rejoins when the network recovers. The checkers verify
 /// that no message is lost.
 #[test]
-fn case_b34_a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
+fn a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
     for deaf_host in 0..3 {
         let mut options = Scenario::options(3);
         options.totem.fail_recv_const = Some(50);
@@ -89,7 +89,7 @@ fn case_b34_a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
 /// B41: a full frame could not be retransmitted during recovery, which adds a second header. The checkers verify the
 /// frame size in every run.
 #[test]
-fn case_b41_full_frames_are_recovered() {
+fn full_frames_are_recovered() {
     for round in 0..rounds(30) {
         let mut options = Scenario::options(3);
         options.load.longest = 60_000;
@@ -117,7 +117,7 @@ fn case_b41_full_frames_are_recovered() {
 
 /// B43: a token that was lost during recovery, or duplicate commit tokens, re-formed the ring again and again.
 #[test]
-fn case_b43_duplicates_of_every_frame_cause_no_membership_change() {
+fn duplicates_of_every_frame_cause_no_membership_change() {
     let mut scenario = Scenario::new(3);
     scenario.world.network.for_all(|link| {
         link.duplicate = 1_000_000;
@@ -131,7 +131,7 @@ fn case_b43_duplicates_of_every_frame_cause_no_membership_change() {
 }
 
 #[test]
-fn case_b43_a_node_that_is_cut_off_in_recovery_costs_no_message() {
+fn a_node_that_is_cut_off_in_recovery_costs_no_message() {
     for round in 0..rounds(200) {
         let mut options = Scenario::options(3);
         options.seed = u64::from(round);

@@ -137,7 +137,7 @@ mod tests {
 
     /// Case VM-5 of `docs/CASES.md`.
     #[test]
-    fn case_vm_5_the_short_stalls_that_follow_two_pauses_remove_nobody() {
+    fn the_short_stalls_that_follow_two_pauses_remove_nobody() {
         assert_eq!(exhausted_at(&[(5000, 17_000), (50, 700), (5000, 17_000), (50, 700)]), None);
     }
 

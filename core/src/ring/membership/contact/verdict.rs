@@ -18,7 +18,7 @@ use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 
 /// The length of a promise to a suspect. It spans several status requests, and fits into the 2 s by which
-/// `docs/CONTRACT.md` allows a removal to exceed the failure timeout.
+/// `docs/internals/CONTRACT.md` allows a removal to exceed the failure timeout.
 const SHORT_PROMISE: Span = Span::from_millis(1150);
 /// A member is no suspect until it has kept this node waiting for this long.
 pub const SUSPECT_AFTER: Span = Span::from_millis(300);

@@ -49,7 +49,7 @@ fn reload(cluster: &mut Cluster, node: u32, options: &QuorumOptions) {
 }
 
 #[test]
-fn case_a03_nodes_that_rejoin_take_the_lowered_threshold() {
+fn nodes_that_rejoin_take_the_lowered_threshold() {
     play(6, &last_man(6, false), "1345+ w r26 26- 345+ w 23456+ 256+ w 256+");
 }
 
@@ -81,7 +81,7 @@ fn setting_the_expected_votes_overrules_the_history_of_primaries() {
 }
 
 #[test]
-fn case_a05_a_restarted_node_shares_the_verdict_of_its_half() {
+fn a_restarted_node_shares_the_verdict_of_its_half() {
     play(4, &tie_breaker(4, "1 3"), "234+ 34+ r4 3- 34+ r3 34+");
     play(4, &tie_breaker(4, "1 3"), "12+ 34- 3- 4- 34- r4 34-");
     play(4, &tie_breaker(4, "lowest"), "12+ 34- r2 12+");
@@ -108,7 +108,7 @@ fn in_an_odd_cluster_a_majority_and_the_winner_of_a_tie_are_never_both_quorate()
 }
 
 #[test]
-fn case_p5_two_node_is_ignored_however_the_cluster_grew() {
+fn two_node_is_ignored_however_the_cluster_grew() {
     let two_node = |nodes| QuorumOptions { two_node: true, ..listed(1..=nodes) };
     let unlisted = |votes| QuorumOptions { expected_votes: Some(votes), ..two_node(0) };
     for options in [two_node(3), two_node(2), unlisted(3), unlisted(2)] {

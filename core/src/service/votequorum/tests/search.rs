@@ -1,5 +1,5 @@
 //! An exhaustive breadth-first search over the states of the real votequorum service. It checks that the members of a
-//! ring agree on quorum, and that two rings are quorate only under a documented exception. docs/QUORUM.md describes the
+//! ring agree on quorum, and that two rings are quorate only under a documented exception. docs/concepts/QUORUM.md describes the
 //! model and its limits.
 //!
 //! A step, such as forming a ring, changes only a subset of the nodes, and the others stay in their old ring. The sides
@@ -225,7 +225,7 @@ fn search(bounds: &[[usize; 3]], filter: &str) -> BTreeSet<Exception> {
 /// of docs/CASES.md is about tests that pass without having checked their claim, so this test also checks that the
 /// search reaches some exceptions.
 #[test]
-fn case_a18_small_clusters_keep_both_invariants() {
+fn small_clusters_keep_both_invariants() {
     let reached = search(&[[2, 2, 2], [3, 1, 1]], "");
     // This shows that the search can detect two quorate rings.
     for exception in [Exception::TwoNode, Exception::Operator, Exception::UncountedNodes] {
@@ -234,7 +234,7 @@ fn case_a18_small_clusters_keep_both_invariants() {
 }
 
 #[test]
-fn case_a18_larger_clusters_keep_both_invariants() {
+fn larger_clusters_keep_both_invariants() {
     search(&[[4, 0, 1], [5, 0, 0], [6, 0, 0]], "");
 }
 

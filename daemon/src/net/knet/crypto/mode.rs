@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_key_2_reverting_to_a_snapshot_does_not_repeat_a_ctr_iv() {
+    fn reverting_to_a_snapshot_does_not_repeat_a_ctr_iv() {
         // Whether sealing yields the same datagram twice if the pool of IVs is restored in between, as by a snapshot.
         let repeats = |cipher| {
             let config = CryptoConfig::new(cipher, Hash::Sha256, Key::new(&[7; Key::MIN]).expect("long enough"));

@@ -104,7 +104,7 @@ fn ctr_matches_the_published_vector() {
 }
 
 #[test]
-fn case_c09_ciphers_have_the_names_of_nss_and_of_openssl() {
+fn ciphers_have_the_names_of_nss_and_of_openssl() {
     for bits in [128, 192, 256] {
         for (openssl, nss) in [("cbc", ""), ("ctr", "-ctr")] {
             let cipher = Cipher::from_name(&format!("aes-{bits}-{openssl}")).expect("a cipher");

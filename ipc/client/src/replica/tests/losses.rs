@@ -25,7 +25,7 @@ fn discarders(world: &World) -> BTreeSet<u32> {
 }
 
 #[test]
-fn case_api_3_an_empty_history_gives_way_to_one_with_updates() {
+fn an_empty_history_gives_way_to_one_with_updates() {
     let (mut world, written) = written();
     world.split(&[1, 1, 2]);
     world.restart(0);
@@ -39,7 +39,7 @@ fn case_api_3_an_empty_history_gives_way_to_one_with_updates() {
 }
 
 #[test]
-fn case_api_4_the_newest_saved_copy_wins_in_any_order() {
+fn the_newest_saved_copy_wins_in_any_order() {
     for order in [[0, 1, 2], [2, 1, 0], [1, 2, 0]] {
         let (mut world, _) = written();
         for node in 0..3 {
@@ -58,7 +58,7 @@ fn case_api_4_the_newest_saved_copy_wins_in_any_order() {
 }
 
 #[test]
-fn case_api_5_a_stopped_minority_holds_up_nobody_and_catches_up() {
+fn a_stopped_minority_holds_up_nobody_and_catches_up() {
     let mut world = World::new(1, 5);
     let stopped = world.on(0);
     world.process(stopped).is_stopped = true;
@@ -84,7 +84,7 @@ fn restarted_replicas_wait_for_a_stopped_one_that_has_the_state() {
 }
 
 #[test]
-fn case_api_6_the_later_history_wins_whatever_its_ring_numbers_and_the_other_side_is_told() {
+fn the_later_history_wins_whatever_its_ring_numbers_and_the_other_side_is_told() {
     let (mut world, written) = written();
     // Raise the ring sequence number well above that with which the wiped nodes start again.
     (0..10).for_each(|_| world.split(&[1; 3]));

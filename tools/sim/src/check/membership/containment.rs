@@ -1,5 +1,5 @@
 //! Checks containment: whatever one bad node does, the healthy nodes stay in one ring and keep quorum, and the gaps in
-//! their deliveries stay within the limits of `docs/CONTRACT.md`.
+//! their deliveries stay within the limits of `docs/internals/CONTRACT.md`.
 //!
 //! The check applies only if the healthy nodes are a majority and each node has one vote. If a single path is broken,
 //! either of its ends may be removed. With a second failure, the limit on gaps depends on corosync's, so only the

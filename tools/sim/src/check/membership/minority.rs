@@ -8,7 +8,7 @@
 //!
 //! The exceptions, for a node that is quorate in the ring *R*:
 //!
-//! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring (docs/QUORUM.md).
+//! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring (docs/concepts/QUORUM.md).
 //! 2. *R* or a later ring of the node has a member without fast membership.
 //! 3. The node's daemon is paused, or has resumed within the time that the contract allows.
 //! 4. The node has installed a later ring, and waits for its quorum device.

@@ -1,5 +1,5 @@
 //! Finds disjoint rings that are quorate at once, and checks each pair against the conditions of "When two partitions
-//! can be quorate" in docs/QUORUM.md.
+//! can be quorate" in docs/concepts/QUORUM.md.
 //!
 //! Such a pair is a *split*, and a ring that was quorate on some member is a *primary*. A condition other than
 //! `two_node` excuses splits only until a ring of all nodes is quorate on every node. A client cannot see when
