@@ -1,4 +1,5 @@
-//! Merges the SA Forum replicas of the partitions that have joined in a new ring. `docs/programming/SAF.md` states the rule.
+//! Merges the SA Forum replicas of the partitions that have joined in a new ring. `docs/programming/SAF.md`
+//! states the rule.
 //!
 //! A *side* is a set of members with equal replicas. Sides are ranked, and the higher side wins a conflict. The handles
 //! and locks of a node are taken only from that node's own side. A node that has left has no side, and the side of a

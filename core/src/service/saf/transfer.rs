@@ -1,9 +1,9 @@
 //! Transfers the SA Forum replicas after a membership change.
 //!
 //! A *side* is a set of members with equal replicas, usually a former partition. The sides send their replicas in order
-//! of rank (see `docs/programming/SAF.md`). In each side, the node with the lowest id is the sender, and encodes data only as fast
-//! as the ring accepts it. No replica changes before the transfer is complete, so an unfinished transfer can simply be
-//! discarded at the next membership change.
+//! of rank (see `docs/programming/SAF.md`). In each side, the node with the lowest id is the sender, and encodes
+//! data only as fast as the ring accepts it. No replica changes before the transfer is complete, so an unfinished
+//! transfer can simply be discarded at the next membership change.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
