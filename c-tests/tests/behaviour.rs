@@ -27,7 +27,7 @@ include!("programs.in");
 #[test]
 fn messages_are_fragmented_and_reassembled() {
     let text = format!("{}evensong {{\n  always_frame: yes\n}}\n", c_tests::daemon::CONFIG);
-    for name in ["case_b18", "case_b20", "cpg_mcast", "cpg_zcb"] {
+    for name in ["cpg_boundaries", "cpg_atomic_limit", "cpg_mcast", "cpg_zcb"] {
         let program = compile(&compile::source(&format!("{}/{name}.c", Kind::Both.directory())), Against::Staged);
         let daemon = Setup::default().config(&text).start();
         expected::on_evensong(name, Kind::Both, &daemon.client(&program).run());

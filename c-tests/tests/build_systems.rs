@@ -89,7 +89,7 @@ fn check(tool: &str, files: &[(&str, &str)], script: &str) {
 }
 
 #[test]
-fn cc() {
+fn cc_builds_both_programs() {
     let build = "cc -Wl,--no-as-needed -o out/$name $name.c $(pkg-config --cflags --libs libcpg)";
     check("cc", &[], &format!("for name in plain qb; do {build}; done"));
 }
@@ -117,7 +117,7 @@ fn programs_link_after_libqb_is_removed() {
 }
 
 #[test]
-fn cmake() {
+fn cmake_builds_both_programs() {
     check("cmake", &[("CMakeLists.txt", CMAKE)], "cmake -B out; cmake --build out");
 }
 
@@ -172,12 +172,12 @@ fn every_package_links_with_only_its_libdir() {
 }
 
 #[test]
-fn meson() {
+fn meson_builds_both_programs() {
     check("meson", &[("meson.build", MESON)], "meson setup out; ninja -C out");
 }
 
 #[test]
-fn cgo() {
+fn cgo_builds_both_programs() {
     let [plain, qb] = ["plain", "qb"].map(|name| GO.replace("NAME", name));
     let environment = "GOCACHE=$PWD/cache GOPATH=$PWD/go GO111MODULE=off CGO_ENABLED=1";
     let script = format!("for name in plain qb; do {environment} go build -o out/$name $name.go; done");

@@ -139,7 +139,7 @@ fn libqb_is_linked_if_the_program_calls_it() {
 
 #[test]
 #[ignore = "needs the 32-bit libraries: make test-lib32"]
-fn bit_clients_of_older_generations() {
+fn clients_of_older_generations_work_with_32_bits() {
     for (family, generations) in FAMILIES {
         generations.iter().for_each(|generation| exercise(&stage::usr().join("lib32"), family, generation, "-m32"));
     }
@@ -147,7 +147,7 @@ fn bit_clients_of_older_generations() {
 
 #[test]
 #[ignore = "needs the 32-bit libraries: make test-lib32"]
-fn bit_clients_of_the_current_libraries() {
+fn clients_of_the_current_libraries_work_with_32_bits() {
     let libdir = stage::usr().join("lib32");
     let packages = "libcpg libcmap libcfg libsam libquorum libvotequorum libcorosync_common";
     let flags = pkg_config(&libdir, &format!("--cflags --libs {packages}"));

@@ -128,7 +128,7 @@ fn a_version_hint_from_newer_libknet_is_accepted_and_a_nozzle_frame_is_dropped()
 }
 
 #[test]
-fn b81_truncated_packets_are_dropped() {
+fn truncated_packets_are_dropped() {
     let mut node = Node::new(2);
     for (name, shortest) in [("token", 15), ("ping", 26), ("pong", 26), ("probe", 9), ("probe-reply", 9)] {
         let packet = golden(name);
@@ -149,7 +149,7 @@ fn b81_truncated_packets_are_dropped() {
 }
 
 #[test]
-fn b75_spoofed_links_and_addresses_are_dropped() {
+fn spoofed_links_and_addresses_are_dropped() {
     let Node { mut engine, now } = Node::new(2);
     let before = engine.stats().links;
     for mut packet in ["ping", "pong", "probe", "probe-reply"].map(golden) {
@@ -173,7 +173,7 @@ fn b75_spoofed_links_and_addresses_are_dropped() {
 }
 
 #[test]
-fn b77_impossible_fragment_numbers_are_dropped() {
+fn impossible_fragment_numbers_are_dropped() {
     let mut node = Node::new(2);
     for seq in 0..=u16::MAX {
         let [count, number] = seq.to_be_bytes();
@@ -185,7 +185,7 @@ fn b77_impossible_fragment_numbers_are_dropped() {
 }
 
 #[test]
-fn b77_unfinished_frames_use_bounded_memory_and_expire() {
+fn unfinished_frames_use_bounded_memory_and_expire() {
     let mut node = Node::new(2);
     for seq in 1..=10_000 {
         assert_eq!(node.receive(&fragment(seq, 47, if seq % 50 == 0 { 47 } else { 1 }, &[0; 1390])), Ok(None));

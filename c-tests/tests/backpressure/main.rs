@@ -84,5 +84,13 @@ fn status(lab: &Lab, node: usize) -> String {
 /// Repeats some of the tests over knet. `make soak` repeats all of them.
 #[test]
 fn again_over_knet() {
-    c_tests::lab::rerun_over_knet(&["case_p", "case_a", "the_token_is_held_for"]);
+    c_tests::lab::rerun_over_knet(&[
+        "a_stalled_reader_delays_no_other_client",
+        "a_slow_reader_does_not_delay_other_groups",
+        "a_reader_that_pauses_during_a_burst",
+        "a_state_transfer_reaches_all_nodes",
+        "a_busy_sender_does_not_starve",
+        "calls_do_not_wait_for_synchronization",
+        "the_token_is_held_for",
+    ]);
 }

@@ -50,7 +50,7 @@ fn output_and_exit_status_match_corosync() {
 
 /// Case B49: both the tool and the daemon refuse invalid vote counts, and the old values stay active.
 #[test]
-fn changes_votes() {
+fn votes_are_changed_or_refused_as_on_corosync() {
     let Some(mut twins) = votes(3, "") else { return };
     let bad = ["-e 0", "-e 1", "-e 2", "-e 100", "-e -1", "-e abc", "-e 4294967296", "-v -1", "-v x -n 1", "-n 9 -v 1"];
     compare(&mut twins, "three nodes", 1, &bad);

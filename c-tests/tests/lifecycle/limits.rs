@@ -135,7 +135,7 @@ fn without_privileges_the_daemon_warns_and_serves() {
 }
 
 #[test]
-fn as_an_ordinary_user_with_directories_of_its_own() {
+fn the_daemon_serves_as_an_ordinary_user_with_directories_of_its_own() {
     if !nix::unistd::geteuid().is_root() {
         skip!("switching users needs root");
     }

@@ -65,22 +65,22 @@ fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) 
 }
 
 #[test]
-fn two_nodes() {
+fn two_nodes_recover_from_a_black_hole() {
     black_hole(&[Evensong; 2], "udpu", &[1, 2], 1400);
 }
 
 #[test]
-fn three_nodes_with_multicast() {
+fn three_nodes_with_multicast_recover_from_a_black_hole() {
     black_hole(&[Evensong; 3], "udp", &[1, 2, 3], 1280);
 }
 
 #[test]
-fn one_direction_from_corosync() {
+fn a_ring_recovers_from_a_black_hole_for_packets_from_corosync() {
     black_hole(&[Corosync, Evensong, Evensong], "udpu", &[2], 1400);
 }
 
 #[test]
-fn towards_corosync() {
+fn a_ring_recovers_from_a_black_hole_towards_corosync() {
     black_hole(&[Evensong, Corosync], "udpu", &[1, 2], 1400);
 }
 

@@ -55,29 +55,29 @@ fn later(config: Config, receivers: &[usize]) {
 }
 
 #[test]
-fn all_nodes_with_udpu() {
+fn all_nodes_fall_back_with_udpu() {
     from_the_start([Evensong; 3], config());
 }
 
 #[test]
-fn all_nodes_with_multicast() {
+fn all_nodes_fall_back_with_multicast() {
     from_the_start([Evensong; 3], config().transport("udp"));
 }
 
 #[test]
-fn knet_with_corosync() {
+fn knet_nodes_fall_back_beside_corosync() {
     from_the_start([Corosync, Evensong, Evensong], config().knet().crypto("aes256", "sha256"));
 }
 
 #[test]
-fn one_node_later_with_send_workers() {
+fn a_node_with_send_workers_falls_back_in_a_running_ring() {
     later(config().knet().crypto("aes256", "sha256").totem("threads: 2"), &[2, 3]);
 }
 
 /// Only node 2 loses batches. Node 3 gets the token next and serves node 2's retransmit requests, so the sender,
 /// node 1, never finds those requests in the token.
 #[test]
-fn one_path_later() {
+fn a_node_falls_back_when_one_path_begins_to_drop_batches() {
     later(config(), &[2]);
 }
 

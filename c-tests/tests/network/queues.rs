@@ -37,18 +37,18 @@ fn behind_a_switch(engines: &[Engine], port: (u32, u32), senders: &[usize], coun
 }
 
 #[test]
-fn one_sender() {
+fn one_sender_loses_few_packets() {
     behind_a_switch(&[Evensong; 3], (100, SHALLOW_QUEUE), &[1], 250, 60_000);
 }
 
 #[test]
-fn four_senders_on_slower_ports() {
+fn four_senders_on_slower_ports_lose_few_packets() {
     behind_a_switch(&[Evensong; 4], (30, SHALLOW_QUEUE), &[1, 2, 3, 4], 150, 8000);
 }
 
 /// Corosync, on node 1, is one of the senders.
 #[test]
-fn with_corosync() {
+fn few_packets_are_lost_when_corosync_sends_too() {
     // Over knet, a few hundred packets are dropped until the window has adapted to the queue size. The burst is long
     // enough that these do not decide the result.
     let send = |cluster| send_through_switch(cluster, (100, SHALLOW_QUEUE), &[1, 2], 240, 60_000);
@@ -72,12 +72,12 @@ fn with_corosync() {
 
 /// Corosync, on node 1, only receives.
 #[test]
-fn beside_corosync() {
+fn few_packets_are_lost_when_corosync_receives() {
     behind_a_switch(&[Corosync, Evensong, Evensong], (100, SHALLOW_QUEUE), &[2, 3], 240, 60_000);
 }
 
 #[test]
-fn small_messages() {
+fn small_messages_lose_few_packets() {
     behind_a_switch(&[Evensong; 3], (100, 256), &[1], 15_000, 1000);
 }
 
@@ -91,7 +91,7 @@ fn udp_counter(node: &Node, name: &str) -> u64 {
 
 /// Only the receivers' buffers are capped, so the sender cannot infer that limit from its own buffer.
 #[test]
-fn capped_socket_buffers() {
+fn capped_socket_buffers_rarely_overflow() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().token(3000));
     lab.disable_gso();

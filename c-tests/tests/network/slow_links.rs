@@ -28,12 +28,12 @@ fn five_nodes_send_one_megabyte_each() {
 }
 
 #[test]
-fn multicast_on_two_megabits() {
+fn a_multicast_ring_survives_a_burst_on_two_megabits() {
     all_send(&[Evensong; 2], "udp", (2, DEEP_QUEUE), 6, 50_000);
 }
 
 #[test]
-fn with_corosync() {
+fn a_ring_with_corosync_survives_a_burst() {
     all_send(&[Evensong, Corosync, Evensong], "udpu", (10, DEEP_QUEUE), 2, 200_000);
 }
 

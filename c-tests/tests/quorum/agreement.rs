@@ -70,7 +70,7 @@ fn last_man_standing_has_one_verdict() {
 }
 
 #[test]
-fn with_corosync() {
+fn last_man_standing_has_one_verdict_with_corosync() {
     rejoin_a_shrunken_cluster(Corosync);
 }
 

@@ -1,9 +1,9 @@
 //! Quorum on real daemons. Clusters of evensong nodes, of corosync nodes and of both must reach the same decisions.
 
 mod agreement;
-mod cases;
 mod extra_info;
 mod notifications;
+mod partitions;
 mod stall;
 mod table;
 

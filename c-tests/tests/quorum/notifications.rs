@@ -130,7 +130,7 @@ fn notifications(engine: Engine, fast: bool) -> Option<String> {
 }
 
 #[test]
-fn and_b53_all_services_send_the_same_notifications_as_on_corosync() {
+fn all_services_send_the_same_notifications_as_on_corosync() {
     if !Engine::Corosync.is_available() {
         return println!("{}", notifications(Engine::Evensong, true).unwrap_or_default());
     }

@@ -6,7 +6,7 @@
 
 mod addresses;
 mod bad_node;
-mod cases;
+mod disturbances;
 mod faults;
 mod forming;
 mod loss;

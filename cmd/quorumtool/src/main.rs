@@ -209,7 +209,7 @@ mod tests {
 
     /// Invalid numbers are rejected before the command connects to the daemon.
     #[test]
-    fn b49_invalid_numbers_are_rejected() {
+    fn invalid_numbers_are_rejected() {
         for bad in ["-e 0", "-e -1", "-e abc", "-e 4294967296", "-e 2147483648", "-v -1", "-v x", "-n 0", "-o x"] {
             assert!(Arguments::try_parse_from(format!("x {bad}").split(' ')).is_err(), "{bad}");
         }

@@ -188,7 +188,7 @@ fn data_of_a_message_in_four_frames() {
 
 /// Case B79: every truncation of every captured frame is rejected.
 #[test]
-fn b79_every_truncation_of_every_frame() {
+fn every_truncation_of_every_frame() {
     for golden in annotation::all().values() {
         for len in 0..golden.bytes.len() {
             let cut = &golden.bytes[..len];
@@ -203,7 +203,7 @@ fn b79_every_truncation_of_every_frame() {
 /// Case B79: joins are rejected if their list counts overflow when added, or exceed the limit of 384 nodes. The counts
 /// are at offsets 17 and 21.
 #[test]
-fn b79_joins_with_invalid_counts() {
+fn joins_with_invalid_counts() {
     let all = annotation::all();
     let half = 0x8000_0000u32;
     for golden in all.values().filter(|golden| golden.bytes[3] == FrameType::Join as u8) {
@@ -222,7 +222,7 @@ fn b79_joins_with_invalid_counts() {
 /// Case B79: commit tokens of any length are rejected if their member count (offset 37, at most 384) or index (offset
 /// 33) is invalid.
 #[test]
-fn b79_commit_tokens_of_every_length() {
+fn commit_tokens_of_every_length() {
     let all = annotation::all();
     for golden in all.values().filter(|golden| golden.bytes[3] == FrameType::CommitToken as u8) {
         let members = golden.fields.iter().find(|line| line.field == "addr_entries").map(|line| &line.value);

@@ -44,7 +44,7 @@ fn feed(node: &mut Node, frame: &[u8]) -> Vec<Output> {
 }
 
 #[test]
-fn b79_a_node_ignores_truncated_frames() {
+fn a_node_ignores_truncated_frames() {
     let mut node = alone();
     for golden in annotation::all().values() {
         for len in 0..golden.bytes.len() {
@@ -54,7 +54,7 @@ fn b79_a_node_ignores_truncated_frames() {
 }
 
 #[test]
-fn b79_a_node_ignores_invalid_counts() {
+fn a_node_ignores_invalid_counts() {
     let mut node = alone();
     let half = 0x8000_0000u32;
     for golden in annotation::all().values() {

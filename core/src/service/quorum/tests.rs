@@ -104,7 +104,7 @@ fn the_provider_decides_quorum_and_a_node_without_one_is_quorate() {
 /// Case B53 of docs/CASES.md: each completed synchronization gives one event. A restarted node appears in both the
 /// `left` and the `joined` list of that event, even if the ring changed several times before synchronization completed.
 #[test]
-fn b53_joined_and_left_lists() {
+fn joined_and_left_lists() {
     let mut fixture = Fixture::new(true);
     // Each step is the arguments of `Fixture::change`. `joined` and `left` are the lists expected after the last step.
     let mut change = |steps: &[(&[u32], &[u32])], joined: &[u32], left: &[u32]| {

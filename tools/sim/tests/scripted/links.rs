@@ -27,7 +27,7 @@ fn survives(fault: LinkFault, policy: Policy, redundant: bool, seconds: u64) {
 }
 
 #[test]
-fn b67_one_failed_link_changes_no_membership() {
+fn one_failed_link_changes_no_membership() {
     for policy in [Policy::Passive, Policy::Active, Policy::RoundRobin] {
         for fault in [
             LinkFault::Cut,
@@ -43,7 +43,7 @@ fn b67_one_failed_link_changes_no_membership() {
 }
 
 #[test]
-fn b71_links_recover_after_hundreds_of_overlapping_cuts() {
+fn links_recover_after_hundreds_of_overlapping_cuts() {
     survives(LinkFault::Cut, Policy::Passive, false, rounds(150).into());
 }
 

@@ -83,7 +83,7 @@ fn wait_for_all_follows_two_node_unless_it_is_set() {
 /// five down, nodes 1 and 2 win the tie against nodes 3 and 4. Node 5 then starts and joins nodes 3 and 4, and these
 /// three are a majority.
 #[test]
-fn b45_no_tie_breaker_for_odd_clusters_without_wait_for_all() {
+fn no_tie_breaker_for_odd_clusters_without_wait_for_all() {
     for nodes in 2..=7 {
         let options = QuorumOptions { auto_tie_breaker: true, ..listed(&vec![1; nodes]) };
         let waits = QuorumOptions { wait_for_all: Some(true), ..options.clone() };

@@ -72,7 +72,7 @@ fn expected(name: &str, count: u32, part: &[u32]) -> bool {
 
 /// Case B45: clusters of 2 to 6 nodes split into two or three partitions.
 #[test]
-fn b45_every_partition_of_a_cluster() {
+fn every_partition_of_a_cluster() {
     let mut seen = 0;
     for (count, mixed) in (2..=6).map(|count| (count, false)).chain((2..=5).map(|count| (count, true))) {
         for (name, options) in options(count) {
@@ -102,7 +102,7 @@ fn b45_every_partition_of_a_cluster() {
 /// between. In particular, it must not gain quorum that way, because the other members of the last quorate ring may
 /// still be quorate in their own partition.
 #[test]
-fn b45_partitions_that_form_their_rings_again() {
+fn partitions_that_form_their_rings_again() {
     for (count, mixed) in (2..=6).map(|count| (count, false)).chain((2..=5).map(|count| (count, true))) {
         for (name, options) in options(count) {
             for parts in splits(count, 2) {
@@ -124,7 +124,7 @@ fn b45_partitions_that_form_their_rings_again() {
 
 /// Case B45 with one to three votes per node: a tie-breaker must not grant quorum if the other nodes can have it.
 #[test]
-fn b45_a_tie_breaker_with_unequal_votes() {
+fn a_tie_breaker_with_unequal_votes() {
     // Each base-3 digit of `all` selects the votes of one node.
     for (count, all) in (2..=4).flat_map(|count| (0..3_u32.pow(count)).map(move |all| (count, all))) {
         for (name, mut options) in options(count).into_iter().filter(|(_, options)| options.auto_tie_breaker) {

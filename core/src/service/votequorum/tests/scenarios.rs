@@ -22,7 +22,7 @@ fn runtime(cluster: &Cluster, node: u32, key: &str) -> Option<Value> {
 }
 
 #[test]
-fn b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
+fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     let options = QuorumOptions { two_node: true, ..listed(1..=2) };
     let mut cluster = Cluster::new(&options);
     assert_eq!((cluster.quorate(1), cluster.quorate(2)), (false, false));
@@ -44,7 +44,7 @@ fn b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
 
 /// Case B47: a running cluster is reconfigured from three nodes to `two_node`, and both nodes then restart separately.
 #[test]
-fn b47_two_nodes_wait_for_each_other_also_when_they_were_three() {
+fn two_nodes_wait_for_each_other_also_when_they_were_three() {
     let mut cluster = Cluster::new(&listed(1..=3));
     cluster.ring(&[1, 2, 3]);
     cluster.ring(&[1, 2]);
@@ -179,7 +179,7 @@ fn a_node_that_remembers_more_votes_comes_back_to_a_cluster_with_quorum() {
 
 /// Case B49: invalid expected votes are rejected, and change nothing.
 #[test]
-fn b49_expected_votes_are_checked() {
+fn expected_votes_are_checked() {
     let mut cluster = Cluster::new(&listed(1..=3));
     cluster.ring(&[1, 2, 3]);
     let set = |cluster: &mut Cluster, node, votes| cluster.ask(node, Request::SetExpected { votes });

@@ -53,7 +53,7 @@ int main(void)
 	begin();
 	data = malloc(2000000);
 	fill(data, 2000000, 3);
-	handle = joined(&callbacks, "b18");
+	handle = joined(&callbacks, "boundaries");
 	cpg_dispatch(handle, CS_DISPATCH_ONE);
 	for (unsigned int i = 0; i < 4; i++) {
 		int step = i < 2 ? 13 : i == 2 ? 37 : 113, before = sent;

@@ -49,7 +49,7 @@ static void acting_change(cpg_handle_t handle, const struct cpg_name *group, con
 
 static void acting_ring(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t count, const uint32_t *members)
 {
-	struct cpg_name group = named("b93");
+	struct cpg_name group = named("inside");
 
 	(void)ring, (void)members;
 	printf("  ring, %u members\n", count);
@@ -60,7 +60,7 @@ static void acting_ring(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t c
 static void inside(const char *where, int what)
 {
 	cpg_model_v1_data_t data;
-	struct cpg_name group = named("b93");
+	struct cpg_name group = named("inside");
 	cpg_handle_t handle;
 	cs_error_t error = CS_OK;
 
@@ -88,7 +88,7 @@ static void inside(const char *where, int what)
 int main(void)
 {
 	static const char *const places[] = {"deliver", "change", "ring"};
-	struct cpg_name group = named("b93");
+	struct cpg_name group = named("inside");
 	cpg_handle_t handle;
 
 	begin();
@@ -98,7 +98,7 @@ int main(void)
 			inside(places[place], what);
 	}
 	section("leave, then finalize, nothing dispatched");
-	handle = joined(&both, "b93");
+	handle = joined(&both, "inside");
 	SHOW(send_text(handle, "unseen"));
 	SOON(cpg_leave(handle, &group));
 	SHOW(cpg_finalize(handle));

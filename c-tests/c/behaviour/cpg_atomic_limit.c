@@ -36,7 +36,7 @@ int main(void)
 	begin();
 	data = malloc(16 << 20);
 	fill(data, 16 << 20, 5);
-	handle = joined(&callbacks, "b20");
+	handle = joined(&callbacks, "atomic");
 	cpg_dispatch(handle, CS_DISPATCH_ONE);
 	SHOW(cpg_max_atomic_msgsize_get(handle, &limit));
 	printf("limit: %u\n", limit);

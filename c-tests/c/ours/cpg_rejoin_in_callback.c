@@ -41,7 +41,7 @@ int main(void)
 	begin();
 	section("rejoin in the deliver callback");
 	rounds = 2;
-	handle = joined(&deliver, "b93-again");
+	handle = joined(&deliver, "inside-again");
 	SHOW(send_text(handle, "first"));
 	dispatch_until(handle, &messages, 3);
 	dispatch_until(handle, &changes, 5);
@@ -50,7 +50,7 @@ int main(void)
 	section("rejoin in the confchg callback");
 	rounds = 2;
 	messages = changes = 0;
-	handle = joined(&change, "b93-change");
+	handle = joined(&change, "inside-change");
 	dispatch_until(handle, &changes, 5);
 	dispatch_until(handle, &messages, 1);
 	show_readable(handle, 0);
