@@ -135,7 +135,7 @@ mod tests {
         assert_eq!(exhausted_at(&[(1000, 25_000); 2]), None);
     }
 
-    /// Case VM-5 of `docs/CASES.md`.
+    /// Two pauses must not count as three stalls.
     #[test]
     fn the_short_stalls_that_follow_two_pauses_remove_nobody() {
         assert_eq!(exhausted_at(&[(5000, 17_000), (50, 700), (5000, 17_000), (50, 700)]), None);
