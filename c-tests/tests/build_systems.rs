@@ -121,6 +121,7 @@ fn cmake_builds_both_programs() {
     check("cmake", &[("CMakeLists.txt", CMAKE)], "cmake -B out; cmake --build out");
 }
 
+/// Some builds use only the `-l` words of pkg-config, and must link all the same.
 #[test]
 fn cmake_with_only_the_library_names() {
     check("cmake", &[("CMakeLists.txt", CMAKE_LIBRARIES)], "cmake -B out; cmake --build out");

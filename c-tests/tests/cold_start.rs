@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use c_tests::lab::{Engine, Group, Lab};
 
 /// Each node has ten group members from the start, and each member answers every configuration change with a burst of
-/// messages.
+/// messages. Users of corosync reported faults under this load.
 #[test]
 fn timed_bursts_during_a_cold_start_are_delivered_in_one_order() {
     c_tests::timed(Duration::from_millis(500), || {

@@ -1,4 +1,5 @@
-//! Group members that do not read their events (case B09), called "deaf" after the option of `c/life/member.c`.
+//! Group members that do not read their events, called "deaf" after the option of `c/life/member.c`. Users of corosync
+//! reported that such a client caused memory growth, hangs and log floods.
 //!
 //! The daemon blocks the senders of such a member's group for a bounded time, and then disconnects the member. No other
 //! client loses a message, and other groups continue. The daemon's memory use stays bounded and returns to its earlier

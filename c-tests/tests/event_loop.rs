@@ -34,6 +34,8 @@ fn add_interfaces(node: &Node, count: usize) {
     node.shell(&format!("seq {count} | sed 's/.*/link add t& up type veth peer name u&/' | ip -batch -"));
 }
 
+/// Among other faults, this guards against readers of a large checkpoint making their node lose the token, and against
+/// interface events blocking the event loop.
 #[test]
 fn timed_no_iteration_takes_a_tenth_of_the_token_timeout() {
     c_tests::timed(STALL, || {

@@ -66,6 +66,7 @@ fn corosync_serves_a_program_built_against_it() {
     assert_eq!(corosync.client(&program).run().expect_success().stdout, "hello: world\n");
 }
 
+/// Guards against a skipped test counting as passed.
 #[test]
 fn a_required_test_fails_instead_of_skipping() {
     const CHILD: &str = "EVENSONG_TEST_SKIPS";

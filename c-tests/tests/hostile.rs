@@ -1,7 +1,7 @@
 //! Clients that bypass the library and write invalid data into the socket, or into the shared memory while the daemon
 //! reads it. Such a client loses its own connection, and no other client is affected.
 //!
-//! Of case B07 in docs/CASES.md, this covers the attempt to truncate the shared memory, but not memory exhaustion. The
+//! Users of corosync reported shared memory that was truncated under the daemon, so the tests attempt that too. The
 //! invalid data comes from a fixed seed; set `EVENSONG_SEED` to choose another.
 
 mod life;

@@ -36,6 +36,7 @@ fn run_both_builds(program: &str, generation: &Generation, run: impl Fn(&Path) -
     by_header
 }
 
+/// Guards against clients that do not load or that crash, in particular those of corosync 0.91 to 0.99.
 #[test]
 fn evs_of_every_generation() {
     EVS.iter().for_each(|generation| assert_recorded_output("evs", generation));
@@ -176,6 +177,7 @@ fn an_invalid_release_is_refused_by_so2_and_so4() {
     }
 }
 
+/// Guards against evsbench of corosync 0.97 crashing without a hint.
 #[test]
 fn a_crash_of_a_0_97_client_names_the_variable() {
     let daemon = Daemon::start();

@@ -78,6 +78,7 @@ fn object(family: &str, libdir: &Path, scratch: &Path) -> PathBuf {
     object
 }
 
+/// Guards against old sources silently linking the current library.
 #[test]
 fn headers_link_only_with_a_library_of_their_abi() {
     let scratch = tempfile::tempdir().expect("a temporary directory");

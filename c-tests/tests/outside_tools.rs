@@ -47,6 +47,7 @@ fn await_phrases(lab: &Lab, node: usize, phrases: &[Phrase]) {
     }
 }
 
+/// cts-lab, `crm_report` and `crm history` search the log for these phrases.
 #[test]
 fn the_log_has_the_phrases_that_tools_search_for() {
     for engine in ENGINES {
@@ -64,7 +65,7 @@ fn the_log_has_the_phrases_that_tools_search_for() {
 }
 
 /// Trento, SUSE's cluster checker, compares several of these keys with the recommended values, and crmsh derives
-/// fencing timeouts from them.
+/// fencing timeouts from them. The keys must show the settings, and not the adaptive window.
 #[test]
 fn the_runtime_configuration_is_that_of_corosync() {
     let config = Config::default().token(5000).totem("max_messages: 20").totem("window_size: 70").totem("join: 60");

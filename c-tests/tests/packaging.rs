@@ -72,6 +72,7 @@ fn shell(script: &str) -> String {
     Program::new("sh").args(["-c", &script, "sh"]).arg(root.path()).run().expect_success().stdout.clone()
 }
 
+/// The hook's entry in apt's configuration can outlive the package.
 #[test]
 fn a_missing_apt_hook_is_tolerated_but_a_failing_one_is_not() {
     let line = field("debian/apt/apt.conf", "DPkg::Pre-Install-Pkgs");
@@ -80,7 +81,8 @@ fn a_missing_apt_hook_is_tolerated_but_a_failing_one_is_not() {
     assert_eq!(shell(&format!("{status}; echo 'exit 1' >apt-hook; chmod +x apt-hook; {status}")), "0\n1\n");
 }
 
-/// `hold_unit` in `debian/shared.sh` installs a temporary `policy-rc.d`. Its exit status 101 forbids an action.
+/// `hold_unit` in `debian/shared.sh` installs a temporary `policy-rc.d`. Its exit status 101 forbids an action. That
+/// file can outlive the package.
 #[test]
 fn the_policy_denies_only_starts_by_the_scripts_of_corosync() {
     let hold = format!("{}\npolicy=$root/policy keep_disabled=$root/disabled; hold_unit", read("debian/shared.sh"));
@@ -91,7 +93,8 @@ fn the_policy_denies_only_starts_by_the_scripts_of_corosync() {
 }
 
 /// Runs the preinst script with the real dpkg programs, on a database in which the package corosync owns two of the
-/// three files to divert. Wrappers count the calls of dpkg-query and dpkg-divert.
+/// three files to divert. Wrappers count the calls of dpkg-query and dpkg-divert. Starting three programs for each file
+/// would make the installation slow.
 #[test]
 fn the_preinst_searches_once_and_renames_what_others_own() {
     let preinst = read("debian/evensong.preinst").replace("#DIVERTED#", "/usr/sbin/a /usr/sbin/ab /usr/lib/systemd/c");

@@ -1,5 +1,5 @@
 //! Changes of the configuration at run time: many clients of the configuration and statistics maps, and reloads on one
-//! node and on several (cases B38, B57, B59, B60 and B62).
+//! node and on several.
 
 use std::io::Write;
 use std::time::Duration;
@@ -37,6 +37,7 @@ fn lab(nodes: usize) -> Option<Lab> {
     Some(lab)
 }
 
+/// Users of corosync reported faults when keys were deleted during iteration and tracking.
 #[test]
 fn many_programs_use_both_maps_while_keys_vanish() {
     let mut daemon = Daemon::start();
@@ -51,6 +52,7 @@ fn many_programs_use_both_maps_while_keys_vanish() {
     assert_eq!(connections, 1, "only the connection of cmapctl itself may be left:\n{}", shown.stdout);
 }
 
+/// Users of corosync reported that reloads of invalid files were partly applied or crashed the daemon.
 #[test]
 fn a_reload_applies_the_whole_file_or_nothing() {
     let Some(lab) = lab(2) else { return };
@@ -137,6 +139,7 @@ fn the_last_of_several_overlapping_reloads_wins() {
     assert_eq!(token.run().expect_success().stdout, "totem.token (u32) = 3000\n", "{}", daemon.log());
 }
 
+/// Users of corosync reported that a reload did not update the derived timeouts.
 #[test]
 fn derived_timeouts_after_a_reload_equal_those_of_a_fresh_start() {
     let Some(lab) = lab(1) else { return };
@@ -178,6 +181,7 @@ fn failure_detection_uses_the_reloaded_timeout() {
     assert!(lab.ring_within(&[1], Duration::from_secs(60)).is_ok(), "{}", lab.node(1).log());
 }
 
+/// Users of corosync reported that a reload changed node ids or the order of nodes.
 #[test]
 fn nodes_find_themselves_in_a_reordered_nodelist_and_keep_their_ids() {
     let Some(lab) = lab(2) else { return };
@@ -194,6 +198,7 @@ fn nodes_find_themselves_in_a_reordered_nodelist_and_keep_their_ids() {
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
 }
 
+/// Users of corosync reported that such a node disrupted the others.
 #[test]
 fn a_node_removed_by_a_reload_does_not_disturb_the_ring() {
     let Some(lab) = lab(4) else { return };

@@ -1,4 +1,4 @@
-//! Storms: long runs of random faults on three nodes, about one every two seconds (cases B32 and B36).
+//! Storms: long runs of random faults on three nodes, about one every two seconds.
 //!
 //! A round injects a few faults and then repairs everything. The nodes must then form one stable ring and report the
 //! same members, votes and groups. Members of cpg and evs send throughout, and their deliveries are compared: a member
@@ -37,23 +37,26 @@ const GROWTH_MAX: u64 = 8 << 10;
 const WARM_UP_ROUNDS: usize = 10;
 const NODES: [usize; 3] = [1, 2, 3];
 
-/// Daemons crash, stop cleanly, pause and restart, often immediately.
+/// Daemons crash, stop cleanly, pause and restart, often immediately. Users of corosync reported that a paused or
+/// restarted node took minutes to rejoin.
 #[test]
 fn a_storm_of_restarts_ends_in_one_ring_each_time() {
-    storm(32, SETTLE, Storm::restarts);
+    storm("restarts", 32, SETTLE, Storm::restarts);
 }
 
-/// Links are cut and healed, interfaces go down and up, and sometimes a daemon crashes.
+/// Links are cut and healed, interfaces go down and up, and sometimes a daemon crashes. Users of corosync reported
+/// assertion failures when the network recovered.
 #[test]
 fn a_storm_of_partitions_ends_in_one_ring_each_time() {
-    storm(36, 2 * SETTLE, Storm::partitions);
+    storm("partitions", 36, 2 * SETTLE, Storm::partitions);
 }
 
 /// Runs rounds of faults, each followed by a repair and a check. `inject` causes one fault and returns its description.
 /// `settle` limits the time from a repair to a ring, but only if `EVENSONG_STORM_SECONDS` is set.
-fn storm(case: u64, settle: Duration, inject: fn(&mut Storm) -> String) {
+/// `stream` gives each storm its own sequence of faults for one seed.
+fn storm(name: &'static str, stream: u64, settle: Duration, inject: fn(&mut Storm) -> String) {
     let seconds: Option<u64> = std::env::var("EVENSONG_STORM_SECONDS").ok().and_then(|text| text.parse().ok());
-    let Some(mut storm) = Storm::new(case, seed(1)) else { return };
+    let Some(mut storm) = Storm::new(name, stream, seed(1)) else { return };
     let end = seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
     let limit = if end.is_some() { settle } else { TIMEOUT };
     while end.map_or(storm.took.len() < ROUNDS, |end| Instant::now() < end) {
@@ -70,7 +73,7 @@ fn storm(case: u64, settle: Duration, inject: fn(&mut Storm) -> String) {
 }
 
 struct Storm {
-    case: u64,
+    name: &'static str,
     lab: Lab,
     dice: Dice,
     began: Instant,
@@ -92,9 +95,9 @@ struct Storm {
 }
 
 impl Storm {
-    fn new(case: u64, seed: u64) -> Option<Storm> {
+    fn new(name: &'static str, stream: u64, seed: u64) -> Option<Storm> {
         let lab = Lab::new(3)?;
-        let mut dice = Dice(seed << 8 | case);
+        let mut dice = Dice(seed << 8 | stream);
         let transport = *dice.of(&["udpu", "udp"]);
         let survivor = *dice.of(&NODES);
         let quorum = "quorum {\n  provider: corosync_votequorum\n}";
@@ -104,7 +107,7 @@ impl Storm {
         let present = vec![0, 1, 2];
         talk(&mut groups, &present);
         let storm = Storm {
-            case,
+            name,
             lab,
             dice,
             began: Instant::now(),
@@ -121,9 +124,9 @@ impl Storm {
         Some(storm)
     }
 
-    /// Prints a line with the case number, because both storms may run at once.
+    /// Prints a line with the storm's name, because both storms may run at once.
     fn say(&self, what: &str) {
-        println!("B{} {:8.3} {what}", self.case, self.began.elapsed().as_secs_f64());
+        println!("{:10} {:8.3} {what}", self.name, self.began.elapsed().as_secs_f64());
     }
 
     /// Whether a node's daemon has been started and not ended since. It may be paused.

@@ -1,5 +1,6 @@
-//! Tests the knet engine with packets captured from libknet, with invalid packets, and with its fuzz target. Names that
-//! start with a case number, such as `b81`, refer to docs/CASES.md.
+//! Tests the knet engine with packets captured from libknet, with invalid packets, and with its fuzz target. The
+//! invalid packets follow reports by corosync's users: truncated datagrams were processed as if whole, spoofed link
+//! numbers and addresses were accepted, and fragment numbers were used unchecked.
 
 #[path = "../fuzz/entries/knet_packet.rs"]
 mod harness;

@@ -1,6 +1,6 @@
 /*
  * Prints the limit that cpg_max_atomic_msgsize_get reports, and sends messages at and above it. Each message must be
- * delivered intact or not at all. This is case B20 in docs/CASES.md.
+ * delivered intact or not at all. Users of corosync reported faults with these sizes.
  */
 #include "observe.h"
 

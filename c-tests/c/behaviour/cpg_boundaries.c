@@ -1,7 +1,8 @@
 /*
  * Sends cpg messages with sizes around the fragmentation boundaries in `bases`, and follows each with a large message
  * of 3,000 or 300,000 bytes. The messages consist of 1 to 60 iovec parts, some of them empty. Every message must be
- * delivered once and intact. This is case B18 in docs/CASES.md.
+ * delivered once and intact. Users of corosync reported faults with such sequences. The program runs on one node, and
+ * only samples the sizes between the boundaries.
  */
 #include "observe.h"
 
@@ -62,7 +63,7 @@ int main(void)
 			unsigned int turn = (unsigned int)(offset + 300) / (unsigned int)step % 4;
 
 			mcast(handle, bases[i] + offset, parts[turn]);
-			/* Case B18 requires that the large message follows without a pause. */
+			/* The reported fault needs the large message to follow without a pause. */
 			mcast(handle, i < 2 && turn ? 3000 : 300000, 1);
 			if (!dispatch_until(handle, &messages, sent - 1))
 				return 1;

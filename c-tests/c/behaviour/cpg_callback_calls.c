@@ -1,6 +1,6 @@
 /*
  * Calls cpg_leave, cpg_finalize and cpg_context_set from inside each kind of cpg callback, also twice or on a handle
- * that is already finalized. This is case B93 in docs/CASES.md.
+ * that is already finalized. Users of corosync reported faults with such calls.
  */
 #include "observe.h"
 

@@ -1,6 +1,5 @@
 /*
- * Sends cpg messages with 64 to 5000 iovec parts, some of them empty. corosync's library supports at most 63. This is
- * part of case B20 in docs/CASES.md.
+ * Sends cpg messages with 64 to 5000 iovec parts, some of them empty. corosync's library supports at most 63.
  */
 #include "../behaviour/observe.h"
 

@@ -1,6 +1,5 @@
 /*
  * Leaves a group and joins it again from inside the deliver and confchg callbacks, which does not work on corosync.
- * This is part of case B93 in docs/CASES.md.
  */
 #include "../behaviour/observe.h"
 

@@ -1,6 +1,6 @@
 /*
  * Tests evs_dispatch: each flag, evs_finalize and other calls from inside a callback, and a blocked thread that is
- * cancelled or whose handle is finalized. This is case B93 in docs/CASES.md, for evs.
+ * cancelled or whose handle is finalized.
  */
 #include "evs.h"
 #include <pthread.h>

@@ -50,6 +50,7 @@ fn a_reader_blocks_only_the_senders_of_its_group() {
     }
 }
 
+/// Guards against one slow member stopping its whole group on all nodes.
 #[test]
 fn light_senders_pass_a_reader_that_blocks_their_group() {
     let Some(lab) = ring(&[Evensong; 2], config()) else { return };

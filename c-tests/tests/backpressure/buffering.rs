@@ -7,6 +7,7 @@ use c_tests::lab::Engine::{Corosync, Evensong};
 use crate::client::{group, Api};
 use crate::{assert_undisturbed, bulk, defaults, logs, ring, status, until, MIB};
 
+/// Guards against a stalled reader stopping its group and then being disconnected.
 #[test]
 fn a_stalled_reader_delays_no_other_client_and_catches_up() {
     let config = defaults().section("evensong {\n  reader_timeout_ms: 1000\n}");
@@ -71,6 +72,7 @@ fn a_slow_reader_does_not_delay_other_groups() {
     }
 }
 
+/// Guards against disconnecting a reader that pauses while another node sends a burst.
 #[test]
 fn a_reader_that_pauses_during_a_burst_gets_all_of_it() {
     for (engines, size) in [(&[Evensong; 3][..], 16_384), (&[Corosync, Evensong], 262_144)] {

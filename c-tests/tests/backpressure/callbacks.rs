@@ -8,6 +8,7 @@ use c_tests::lab::Engine::{Corosync, Evensong};
 use crate::client::{group, Api, Client, CS_OK};
 use crate::{assert_undisturbed, bulk, defaults, limits, ring, status, until};
 
+/// If such a transfer fails, pmxcfs never resynchronizes a node that is far behind.
 #[test]
 fn a_single_node_takes_the_largest_state_of_pmxcfs() {
     let Some(lab) = ring(&[Evensong], defaults()) else { return };
@@ -21,6 +22,7 @@ fn a_single_node_takes_the_largest_state_of_pmxcfs() {
     assert_undisturbed(&lab);
 }
 
+/// Guards against disconnecting the sender because it has not read its own messages.
 #[test]
 fn a_state_transfer_reaches_all_nodes() {
     for (third, count, size) in [(Evensong, 8192, 16_384), (Corosync, 64, 1_000_000)] {

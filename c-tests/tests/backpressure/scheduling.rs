@@ -30,6 +30,7 @@ fn a_busy_sender_does_not_starve_the_clients_of_its_node() {
     }
 }
 
+/// Guards against `cpg_join` blocking while service synchronization waits for a quorum device.
 #[test]
 fn calls_do_not_wait_for_synchronization() {
     let Some(lab) = Lab::new(2) else { return };

@@ -44,6 +44,7 @@ fn libqb_reads_the_file() {
     );
 }
 
+/// Guards against showing the raw format strings of corosync's records.
 #[test]
 fn a_file_of_corosync_reads_as_with_libqb() {
     if !Path::new("/usr/sbin/qb-blackbox").exists() {

@@ -16,6 +16,7 @@ fn compare_queries(twins: &mut Twins, when: &str, number: usize) {
     }
 }
 
+/// Users of corosync reported inconsistent exit statuses and output of the commands.
 #[test]
 fn output_matches_corosync_on_a_single_node() {
     let Some(mut twins) = Twins::new(1, &Config::default()) else { return };
@@ -38,6 +39,7 @@ fn output_matches_corosync_in_a_cluster() {
 }
 
 /// The node has only links 1 and 3. Corosync 3.1 cannot start with such a configuration, so there is no comparison.
+/// Users of corosync reported programs that recognized only `ring0_addr`.
 #[test]
 fn only_the_configured_links_are_shown() {
     let Some(lab) = Lab::new(1) else { return };

@@ -174,6 +174,7 @@ fn top_exits_when_its_terminal_closes() {
     }
 }
 
+/// Users of corosync asked for a single diagnostic report.
 #[test]
 fn report_shows_the_active_configuration_and_where_the_file_differs() {
     let Some(lab) = Lab::new(1) else { return };
@@ -246,6 +247,7 @@ fn status_explains_why_a_second_instance_is_isolated() {
     }
 }
 
+/// Users of corosync reported that the path MTU to a node was not visible.
 #[test]
 fn a_path_mtu_below_the_packet_size_is_reported() {
     let Some(lab) = Lab::new(2) else { return };
@@ -277,6 +279,7 @@ fn a_path_mtu_below_the_packet_size_is_reported() {
     }
 }
 
+/// Users of corosync reported that nodes with an incompatible protocol appeared to be offline.
 #[test]
 fn a_node_with_another_transport_is_distinguished_from_an_offline_one() {
     if !Engine::Corosync.is_available() {
@@ -308,6 +311,7 @@ fn commands_report_that_corosync_is_running_instead() {
     assert!(shown.code() == Some(1) && shown.stderr.contains(hint), "{shown:?}");
 }
 
+/// With many calls, `evensong status` could take a slow daemon for a hung one.
 #[test]
 fn status_needs_few_calls() {
     let Some(lab) = Lab::new(3) else { return };

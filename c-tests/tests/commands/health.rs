@@ -144,7 +144,8 @@ fn stuck_synchronization_names_what_it_waits_for() {
     lab.node(2).wait_for_log("Message delivery resumed");
 }
 
-/// A stray node sends to the cluster although the cluster's nodelist lacks it, or lists it with another id.
+/// A stray node sends to the cluster although the cluster's nodelist lacks it, or lists it with another id. Guards
+/// against such a node freezing a multicast cluster that still reports itself healthy.
 #[test]
 fn a_stray_node_does_not_disturb_a_cluster() {
     let udp = || config("udp").token(3000);

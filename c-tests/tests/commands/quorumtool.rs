@@ -48,7 +48,8 @@ fn output_and_exit_status_match_corosync() {
     compare(&mut twins, "no daemon", 3, &["-s", "-l", "-m", "-e 3", "-v 1", "-f", "-o x"]);
 }
 
-/// Case B49: both the tool and the daemon refuse invalid vote counts, and the old values stay active.
+/// Both the tool and the daemon refuse invalid vote counts, and the old values stay active. Users of corosync reported
+/// expected votes below the votes present, and rejected values that persisted.
 #[test]
 fn votes_are_changed_or_refused_as_on_corosync() {
     let Some(mut twins) = votes(3, "") else { return };

@@ -99,7 +99,7 @@ fn the_schema_allows_new_fields_and_rejects_missing_and_mistyped_ones() {
     }
 }
 
-/// docs/CASES.md has two cases with the id F07. This one is the request of corosync's users for JSON output.
+/// Users of corosync asked for JSON output.
 #[test]
 fn the_json_of_all_commands_matches_the_schema() {
     let Some(lab) = Lab::new(2) else { return };

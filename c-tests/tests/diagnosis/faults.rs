@@ -1,8 +1,7 @@
 //! The table of faults that `main.rs` injects one at a time, each with the diagnosis that it expects.
 //!
-//! Unless a row says otherwise, the fault is on node 3 of an encrypted ring with two links. Some names begin with a
-//! case id. docs/CASES.md lists the F and U ids under "Found in evensong", and the OPS and VM ids under "Tools, hosts
-//! and keys".
+//! Unless a row says otherwise, the fault is on node 3 of an encrypted ring with two links. The rows guard against a
+//! status that is healthy despite a fault, and against wrong advice.
 
 use std::time::Duration;
 
@@ -171,7 +170,7 @@ pub static FAULTS: &[Fault] = &[
         shown: ("flapping", &[3]), words: "Link 1 to node3 keeps failing", ..NETWORK
     },
     Fault {
-        name: "F07 lossy link",
+        name: "lossy link",
         prepare: Scene::talk,
         inject: |scene| scene.lab.loss(3, 30),
         repair: |scene| {
@@ -194,12 +193,12 @@ pub static FAULTS: &[Fault] = &[
 
     // Configuration.
     Fault {
-        name: "U10 token", inject: |scene| scene.restart_edited("token: 2000", "token: 10000"),
+        name: "different token", inject: |scene| scene.restart_edited("token: 2000", "token: 10000"),
         repair: |scene| { scene.restore_files(); scene.apply_as_advised() },
         shown: ("settings_differ", &[3]), words: "totem.token is 10000 instead of 2000", ..RESTART
     },
     Fault {
-        name: "U10 cluster name", inject: |scene| scene.restart_edited("cluster_name: lab", "cluster_name: \u{1b}[2Jlab"),
+        name: "different cluster name", inject: |scene| scene.restart_edited("cluster_name: lab", "cluster_name: \u{1b}[2Jlab"),
         repair: |scene| { scene.restore_files(); scene.apply_as_advised() },
         shown: ("settings_differ", &[3]), words: "restart the daemons", ..RESTART
     },
@@ -227,7 +226,7 @@ pub static FAULTS: &[Fault] = &[
         shown: ("settings_differ", &[3]), words: "link 1 on port 5410", also: &["link_down"], ..RESTART
     },
     Fault {
-        name: "U10 syntax error", inject: |scene| scene.edit("nodelist {", "nodelist"),
+        name: "syntax error", inject: |scene| scene.edit("nodelist {", "nodelist"),
         shown: ("start_fails", &[3]), words: "would fail: /etc/corosync/corosync.conf:", ..FILES
     },
     Fault {
@@ -239,11 +238,12 @@ pub static FAULTS: &[Fault] = &[
         shown: ("file_changed", &[3]), words: "configuration in totem.token", ..FILES
     },
     Fault {
-        name: "OPS-5 new token in all files", inject: |scene| scene.change_all(knet().token(2500)),
+        name: "new token in all files", inject: |scene| scene.change_all(knet().token(2500)),
         shown: ("file_changed", &[1, 2, 3]), words: "configuration in totem.token", ..ADVISED
     },
+    // The advice must not be a reload, which cannot apply this setting.
     Fault {
-        name: "OPS-5 new cluster name in all files",
+        name: "new cluster name in all files",
         inject: |scene| {
             scene.change_all(knet().totem("cluster_name: other"));
             let errors = scene.reload().expect_success().stderr.clone();
@@ -252,16 +252,16 @@ pub static FAULTS: &[Fault] = &[
         shown: ("file_changed", &[1, 2, 3]), words: "totem.cluster_name, which a reload cannot apply", ..ADVISED
     },
     Fault {
-        name: "OPS-5 new key in all files", inject: |scene| scene.change_all(knet().key(9)),
+        name: "new key in all files", inject: |scene| scene.change_all(knet().key(9)),
         shown: ("key_changed", &[1, 2, 3]), words: "a restart would isolate the node", ..ADVISED
     },
     Fault {
-        name: "F06 reload fails",
+        name: "reload fails",
         inject: |scene| { scene.shell(&format!("truncate -s 150 {FILE}")); assert_eq!(scene.reload().code(), Some(7)); scene.restore_files() },
         shown: ("reload_failed", &[3]), words: "The last reload failed on node3", ..RELOAD
     },
-    Fault { name: "F08 old config_version", ..OUTDATED },
-    Fault { name: "F08 old config_version, classic", config: || classic(knet().totem("config_version: 2")), ..OUTDATED },
+    Fault { name: "old config_version", ..OUTDATED },
+    Fault { name: "old config_version, classic", config: || classic(knet().totem("config_version: 2")), ..OUTDATED },
     Fault {
         name: "udpu beside knet", inject: |scene| scene.restart_with(|scene| scene.lab.configure_node(3, &udpu())),
         shown: ("incompatible", &[3]), words: "using udp or udpu", third: third_shows(("incompatible", &[3])), ..RESTART
@@ -281,11 +281,11 @@ pub static FAULTS: &[Fault] = &[
     },
 
     // Keys.
-    Fault { name: "U09 wrong key", inject: |scene| scene.restart_with(|scene| scene.lab.configure_node(3, &knet().key(9))), ..WRONG_KEY },
+    Fault { name: "wrong key", inject: |scene| scene.restart_with(|scene| scene.lab.configure_node(3, &knet().key(9))), ..WRONG_KEY },
     Fault { name: "wrong hash", inject: |scene| scene.restart_edited("sha256", "sha1"), ..WRONG_KEY },
     Fault { name: "no encryption", inject: |scene| scene.restart_with(|scene| scene.lab.configure_node(3, &knet().crypto("none", "none"))), ..WRONG_KEY },
     Fault {
-        name: "F11 key deleted", inject: |scene| scene.shell(&format!("rm {KEY}")),
+        name: "key deleted", inject: |scene| scene.shell(&format!("rm {KEY}")),
         shown: ("start_fails", &[3]), words: "copy the key from a member", ..FILES
     },
     Fault {
@@ -293,18 +293,18 @@ pub static FAULTS: &[Fault] = &[
         shown: ("start_fails", &[3]), words: "has 10 bytes", ..FILES
     },
     Fault {
-        name: "U10 key replaced", inject: |scene| scene.lab.configure_node(3, &knet().key(9)),
+        name: "key replaced", inject: |scene| scene.lab.configure_node(3, &knet().key(9)),
         shown: ("key_changed", &[3]), words: "a restart would isolate the node", ..FILES
     },
 
     Fault {
-        name: "OPS-7 key open to all",
+        name: "key open to all",
         inject: |scene| { scene.shell(&format!("chmod 644 {KEY}")); scene.assert_test_warns("mode 0644") },
         repair: |scene| scene.shell(&format!("chmod o-rw {KEY}")),
         shown: ("exposed_key", &[3]), words: "mode 0644", ..RESTART
     },
     Fault {
-        name: "OPS-10 FIPS mode",
+        name: "FIPS mode",
         inject: |scene| scene.restart_with(|scene| {
             scene.shell("mount -t tmpfs none /proc/sys; mkdir /proc/sys/crypto; echo 1 >/proc/sys/crypto/fips_enabled");
             scene.assert_test_warns("FIPS mode");
@@ -332,10 +332,11 @@ pub static FAULTS: &[Fault] = &[
     Fault { name: "only cable, knet", config: one_link, ..CABLE },
     Fault { name: "only cable, udpu", config: udpu, ..CABLE },
     Fault { name: "only cable, udp, classic", config: || classic(udpu().transport("udp")), ..CABLE },
-    Fault { name: "U11 pair cut, knet", ..PAIR },
-    Fault { name: "U11 pair cut, udpu", config: udpu, ..PAIR },
+    Fault { name: "pair cut, knet", ..PAIR },
+    Fault { name: "pair cut, udpu", config: udpu, ..PAIR },
+    // The nodes that stay in the ring must not blame the MTU.
     Fault {
-        name: "MEM-14 pair cut beside the representative", config: one_link, inject: |scene| scene.lab.cut(2, 3),
+        name: "pair cut beside the representative", config: one_link, inject: |scene| scene.lab.cut(2, 3),
         shown: ("partial_connectivity", &[2, 3]), words: "no two-way connectivity between node2 and node3",
         third: third_shows(("partial_connectivity", &[2, 3])), ..NETWORK
     },
@@ -343,10 +344,10 @@ pub static FAULTS: &[Fault] = &[
         name: "packet loss, udpu", config: udpu, prepare: Scene::talk, inject: |scene| scene.lab.loss(3, 10),
         shown: ("retransmits", &[3]), words: "the network is dropping packets", ..NETWORK
     },
-    Fault { name: "F10 knet_mtu", config: || one_link().totem("knet_mtu: 1500"), words: "totem.knet_mtu", ..BLACK_HOLE },
+    Fault { name: "MTU black hole, knet_mtu", config: || one_link().totem("knet_mtu: 1500"), words: "totem.knet_mtu", ..BLACK_HOLE },
     Fault { name: "MTU black hole, udpu", config: udpu, words: "lower totem.netmtu", ..BLACK_HOLE },
     Fault {
-        name: "OPS-5 MTU black hole that stays, udpu", config: udpu, words: "lower totem.netmtu",
+        name: "MTU black hole that stays, udpu", config: udpu, words: "lower totem.netmtu",
         repair: |scene| { scene.change_all(udpu().totem("netmtu: 900")); scene.apply_as_advised(); scene.talk() }, ..BLACK_HOLE
     },
     Fault {
@@ -358,7 +359,7 @@ pub static FAULTS: &[Fault] = &[
 
     // Firewalls.
     Fault {
-        name: "F09 second port closed", inject: |scene| scene.firewall("input", "udp dport 5406 reject"),
+        name: "second port closed", inject: |scene| scene.firewall("input", "udp dport 5406 reject"),
         shown: ("one_way", &[3]), words: "the firewall on node3 admits UDP port 5406", ..FIREWALL
     },
     Fault {
@@ -374,7 +375,7 @@ pub static FAULTS: &[Fault] = &[
         shown: ("refused", &[3]), words: "node3 cannot send to node1, node2 on link 1: Operation not permitted", ..FIREWALL
     },
     Fault {
-        name: "F09 all output rejected", inject: |scene| scene.firewall("output", "udp dport 5405-5406 reject"),
+        name: "all output rejected", inject: |scene| scene.firewall("output", "udp dport 5405-5406 reject"),
         shown: ("silent", &[3]), words: "firewalls admit UDP ports 5405, 5406", third: third_shows(("refused", &[3])), ..FIREWALL
     },
     Fault {
@@ -406,8 +407,9 @@ pub static FAULTS: &[Fault] = &[
         name: "wrong address of a peer", inject: |scene| scene.restart_edited("ring1_addr: 10.88.1.1", "ring1_addr: 10.88.1.9"),
         shown: ("misaddressed", &[1, 3]), words: "10.88.1.1 calls itself node 1", ..RESTART
     },
+    // The status must not blame the network.
     Fault {
-        name: "OPS-8 name of another node",
+        name: "name of another node",
         inject: |scene| scene.restart_with(|scene| { scene.shell("hostname node2"); scene.assert_test_warns("selects node \"node2\"") }),
         repair: |scene| scene.restart_with(|scene| scene.shell("hostname node3")),
         shown: ("stopped", &[3]), words: "clean shutdown", third: third_shows(("wrong_name", &[2])), ..RESTART
@@ -428,7 +430,7 @@ pub static FAULTS: &[Fault] = &[
 
     // The quorum device.
     Fault {
-        name: "F05 device not registered",
+        name: "device not registered",
         inject: |scene| { scene.running.pop(); scene.client(3, "lab/device.c").arg("u").run().expect_success(); },
         shown: ("device_missing", &[3]), words: "is not registered on node3", ..DEVICE
     },
@@ -475,8 +477,9 @@ pub static FAULTS: &[Fault] = &[
         repair: |scene| _ = scene.lab.node(3).tool("corosync-cmapctl -C schedmiss"),
         shown: ("paused", &[3]), words: "on node3 was not scheduled", ..RESTART
     },
+    // An overloaded host must not be reported as a lossy link.
     Fault {
-        name: "VM-8 starved of CPU", config: one_link,
+        name: "starved of CPU", config: one_link,
         inject: |scene| {
             let starve = "p=$(pidof evensongd); while kill -STOP $p; do sleep 0.4; kill -CONT $p; sleep 0.02; done";
             scene.running.push(scene.lab.node(3).program("sh").args(["-c", starve]).timeout(Duration::from_secs(300)).spawn());

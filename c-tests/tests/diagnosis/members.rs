@@ -34,6 +34,7 @@ fn a_reload_with_a_changed_address_advises_adding_another_link() {
     assert!(done.stderr.contains("add the new addresses as another link"), "{done:?}");
 }
 
+/// The version must identify the build, and not only the release.
 #[test]
 fn status_shows_each_build_and_what_is_unknown() {
     let version = Program::new(stage::usr().join("bin/evensong")).arg("--version").run().stdout;
@@ -58,6 +59,7 @@ fn status_shows_each_build_and_what_is_unknown() {
     assert_eq!(done.expect_success().stderr, "The result on node3 is unknown: it runs corosync; see its log\n");
 }
 
+/// Guards against `corosync -t` passing without a configuration file.
 #[test]
 fn the_configuration_check_fails_where_the_systemd_unit_would() {
     let Some(lab) = Lab::new(1) else { return };

@@ -129,6 +129,7 @@ fn replayed_traffic_is_not_delivered_and_an_old_key_expires() {
     cluster.assert_undisturbed();
 }
 
+/// Users of corosync reported that a packet flood corrupted the link state.
 #[test]
 fn a_flood_of_random_packets() {
     for config in [config(&[0]), clear(&[0])] {
@@ -148,6 +149,7 @@ fn a_flood_of_random_packets() {
     }
 }
 
+/// Users of corosync reported that spoofed link numbers and addresses were accepted.
 #[test]
 fn spoofed_nodes_and_links() {
     let Some(mut cluster) = pair(clear(&[0, 1])) else { return };
@@ -167,6 +169,7 @@ fn spoofed_nodes_and_links() {
     cluster.assert_undisturbed();
 }
 
+/// Users of corosync reported that fragment numbers were used unchecked.
 #[test]
 fn impossible_and_unfinished_fragments() {
     let Some(mut cluster) = pair(clear(&[0])) else { return };
@@ -215,6 +218,7 @@ fn truncation(config: Config, cause: &str) {
     cluster.assert_undisturbed();
 }
 
+/// Users of corosync reported that truncated datagrams were processed as if whole.
 #[test]
 fn truncated_encrypted_packets() {
     truncation(config(&[0]), "crypto");

@@ -139,6 +139,7 @@ fn a_reload_adds_and_removes_links() {
     cluster.assert_undisturbed();
 }
 
+/// Users of corosync reported colliding link ports, and link numbers out of range that crashed the parser.
 #[test]
 fn colliding_ports_and_impossible_links() {
     let Some(lab) = lab(2, config(&[0, 1, 2]).interface(1, "mcastport: 5407")) else { return };
@@ -156,6 +157,7 @@ fn colliding_ports_and_impossible_links() {
     }
 }
 
+/// Users of corosync reported that one interface going down caused a busy loop and stopped both links.
 #[test]
 fn local_faults_of_one_link() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 2], config(&[0, 1])) else { return };
@@ -183,6 +185,7 @@ fn local_faults_of_one_link() {
     cluster.assert_undisturbed();
 }
 
+/// Users of corosync reported that a host stayed unreachable after its link had flapped.
 #[test]
 fn flapping_links_recover() {
     let config = Config::default().knet().token(800).links(&[0, 1]).totem("knet_pmtud_interval: 1");
@@ -201,6 +204,7 @@ fn flapping_links_recover() {
     cluster.group.check_evensong_members();
 }
 
+/// Guards against a congested link staying in use beside an idle one.
 #[test]
 fn data_leaves_a_congested_link() {
     let config = config(&[0, 1]).interface(0, "knet_ping_interval: 250");

@@ -94,6 +94,8 @@ fn a_single_node_grows_into_a_cluster() {
     cluster.assert_undisturbed();
 }
 
+/// Users of corosync reported failures when the daemon started before an address or a name existed. The test does not
+/// cover a slow resolver.
 #[test]
 fn an_address_and_a_name_appear_after_the_start() {
     let Some(lab) = lab(3, config(&[0])) else { return };

@@ -124,6 +124,7 @@ fn a_uidgid_key_in_cmap_admits_a_group_until_it_is_deleted() {
     assert_eq!(connect(&daemon, &NOBODY).stdout, "initialize 11\nopen 0\n");
 }
 
+/// Users of corosync reported predictable names in a world-writable directory.
 #[test]
 fn ring_buffers_have_no_name_in_the_file_system() {
     let daemon = Daemon::start();

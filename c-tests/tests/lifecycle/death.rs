@@ -14,6 +14,7 @@ use crate::life::{config, cpu_seconds, finish, member, program, until};
 /// How soon clients must notice a death.
 const DETECTION_LIMIT: Duration = Duration::from_secs(2);
 
+/// Users of corosync reported clients that busy-looped or did not detect the daemon's death.
 #[test]
 fn timed_every_kind_of_wait_notices_a_killed_daemon_and_clients_reconnect() {
     c_tests::timed(crate::life::STALL, || {
@@ -52,6 +53,7 @@ fn timed_every_kind_of_wait_notices_a_killed_daemon_and_clients_reconnect() {
     });
 }
 
+/// Users of corosync reported that calls to a stopped daemon busy-looped or never returned.
 #[test]
 fn calls_wait_for_a_frozen_daemon_without_spinning_and_then_succeed() {
     let mut daemon = Daemon::start();
@@ -175,6 +177,7 @@ fn a_pause_of_the_whole_machine_disconnects_no_member() {
     assert!(members.into_iter().map(finish).all(|sent| sent > 0));
 }
 
+/// Users of corosync reported that shared memory leaked after a client or the daemon had died.
 #[test]
 fn dead_clients_and_daemons_leave_nothing_behind() {
     let mut daemon = Daemon::start();

@@ -13,6 +13,7 @@ fn assert_refused(daemon: Program, status: i32, message: &str) {
     assert!(done.code() == Some(status) && done.stderr.contains(message), "{message}: {done:?}");
 }
 
+/// Guards against a second daemon serving clients under a live node's id.
 #[test]
 fn a_second_daemon_exits_and_names_the_first() {
     let Some(lab) = Lab::new(1).filter(|_| Corosync.is_available()) else { return };
@@ -39,6 +40,7 @@ fn a_second_daemon_exits_and_names_the_first() {
     }
 }
 
+/// Without this file, corosync's init script does not find the daemon.
 #[test]
 fn the_default_instance_writes_and_locks_the_pid_file_of_corosync() {
     let Some(lab) = Lab::new(1).filter(|_| Corosync.is_available()) else { return };

@@ -64,6 +64,7 @@ fn the_watchdog_thread_has_the_scheduling_class_of_the_loop() {
     }
 }
 
+/// Otherwise a failure path could need code from a stalled disk.
 #[test]
 fn code_and_libraries_are_resident_and_locked() {
     if !nix::unistd::geteuid().is_root() {

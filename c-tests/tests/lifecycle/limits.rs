@@ -23,6 +23,7 @@ fn a_connection_beyond_the_limit_is_refused_and_the_others_continue() {
     assert!(finish(witness) > 0);
 }
 
+/// Users of corosync reported that clients could exhaust the memory.
 #[test]
 fn a_connection_beyond_the_memory_limit_is_refused_until_memory_is_freed() {
     let daemon = Setup::default().config(&config("ipc_memory_max: 36M; ipc_ring_size: 4M")).start();
@@ -85,6 +86,7 @@ fn with_many_connections_each_may_queue_only_its_quota() {
     assert!(alone > 20_000 && (50..1000).contains(&crowded), "queued {alone} alone, {crowded} among 200");
 }
 
+/// Users of corosync reported failures when descriptors were unavailable.
 #[test]
 fn without_descriptors_new_connections_are_refused_without_a_busy_loop() {
     if !nix::unistd::geteuid().is_root() {
@@ -109,6 +111,7 @@ fn without_descriptors_new_connections_are_refused_without_a_busy_loop() {
     assert!(finish(witness) > 0);
 }
 
+/// Users of corosync reported failures when real-time scheduling or locked memory was unavailable.
 #[test]
 fn without_privileges_the_daemon_warns_and_serves() {
     if !nix::unistd::geteuid().is_root() {

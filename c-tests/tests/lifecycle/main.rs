@@ -1,8 +1,6 @@
 //! The daemon's life cycle, tested with real processes: start and stop, killed or frozen daemons and clients, access
 //! control, limits, the command line and the configuration check.
 //!
-//! A test name such as `case_b01_…` refers to a fault in `docs/CASES.md`.
-//!
 //! The tests expect corosync's exit statuses (`daemon/src/error.rs`): 7 for an error in the `logging` section, 8 for
 //! other configuration errors, 16 for an unusable directory, 17 for an unusable pid file, and 18 if another instance
 //! runs.
@@ -11,7 +9,6 @@
 mod life;
 
 mod access;
-mod cases;
 mod command;
 mod death;
 mod environment;

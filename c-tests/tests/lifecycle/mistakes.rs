@@ -54,7 +54,7 @@ const MISTAKES: &[Mistake] = &[
     ("a node has no address", &[("        ring0_addr: 127.0.0.2\n", "")], 8, &[":12: error|\"b\" has no address|ring0_addr"]),
     ("a comment after a name", &[("name: b", "name: b # the second")], 0, &[":13: warning|# the second|line of its own"]),
     ("the uuid that pcs writes", &[("version: 2", "version: 2\n    cluster_uuid: 00112233445566778899aabbccddeeff")], 0, &[]),
-    ("VM-1: the key that dlm_controld reads", &[("version: 2", "version: 2\n    rrp_mode: passive")], 0, &[]),
+    ("a key that is not obsolete, because dlm_controld reads it", &[("version: 2", "version: 2\n    rrp_mode: passive")], 0, &[]),
     ("a duplicate name", &[("name: b", "name: a")], 8, &[":12: error: nodelist.node.name|line 7"]),
     ("a file of 2010", &[
         ("totem {", "compatibility: whitetank\naisexec {\n user: root\n}\namf {\n mode: disabled\n}\ntotem {\n threads: 0\n rrp_mode: none"),

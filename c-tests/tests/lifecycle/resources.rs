@@ -84,6 +84,7 @@ fn the_timeout_that_the_driver_reports_is_used() {
     logged(&daemon, "resets this host after 5 s without a keepalive");
 }
 
+/// Users of corosync reported that invalid configuration files caused watchdog resets.
 #[test]
 fn a_configuration_with_errors_never_arms_the_watchdog() {
     let daemon = Setup::default().config(&config("").replace("version: 2", "version: 3")).prepare();

@@ -183,6 +183,7 @@ fn in_the_background_the_daemon_starts_while_no_name_server_answers() {
     assert!(status.success(), "{status}");
 }
 
+/// Users of corosync reported predictable names in a world-writable directory.
 #[test]
 fn symlinks_in_the_run_directory_are_replaced_or_refused_and_never_followed() {
     let mut daemon = Setup::default().prepare();

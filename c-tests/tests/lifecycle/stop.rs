@@ -38,6 +38,7 @@ fn stops_on(signal: Signal) {
     assert!(!daemon.run_dir().join("ipc.sock").exists(), "the socket was not removed");
 }
 
+/// Users of corosync reported that the daemon did not exit on SIGTERM.
 #[test]
 fn timed_stops_within_five_seconds_on_term() {
     c_tests::timed(crate::life::STALL, || {
@@ -72,6 +73,7 @@ fn timed_a_stop_ends_with_success() {
     });
 }
 
+/// Users of corosync reported that a second start failed with only an error number.
 #[test]
 fn a_second_start_is_refused_and_leaves_the_first_alone() {
     let daemon = Daemon::start();

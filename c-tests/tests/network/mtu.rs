@@ -1,4 +1,4 @@
-//! Paths that silently drop full-size packets.
+//! Paths that silently drop full-size packets. They must not cause endless membership changes or high CPU load.
 
 use std::time::{Duration, Instant};
 

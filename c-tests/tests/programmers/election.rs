@@ -83,6 +83,7 @@ fn above((history, position): (u64, u64)) -> (u64, u64) {
     (history, position + 1)
 }
 
+/// Guards against a replicated lock outliving its holder.
 #[test]
 fn each_new_leader_has_a_greater_token() {
     let Some(lab) = cluster() else { return };

@@ -164,6 +164,7 @@ fn fill(group: &Group) -> usize {
     count
 }
 
+/// Guards against `try_send(message)?` dropping a message without a warning.
 #[test]
 fn a_full_queue_is_an_error_and_try_send_still_works() {
     let (mut running, daemon) = tight();

@@ -114,6 +114,7 @@ pub fn cluster_with_members() -> Option<Lab> {
     Some(lab)
 }
 
+/// Without a nodelist, each side of a partition could otherwise take itself for a majority of the replicas.
 #[test]
 fn a_member_list_counts_as_the_cluster() {
     let Some(lab) = cluster_with_members() else { return };
@@ -185,6 +186,8 @@ fn the_newest_saved_copy_wins() {
     );
 }
 
+/// Guards against an older state replacing an acknowledged update after the daemons have lost their ring sequence
+/// numbers.
 #[test]
 fn the_later_history_wins_and_the_other_side_can_keep_its_state() {
     let Some(lab) = cluster() else { return };

@@ -51,6 +51,7 @@ fn join(lab: &Lab, node: usize) -> (Replica<Lock>, mpsc::Receiver<Option<u32>>) 
     (Replica::join_with(&on(lab, node), "lock", Lock { holder: None, changes }, options).expect("a replica"), receiver)
 }
 
+/// Guards against a restore that drops the local parts of a state, and against a lock that outlives its holder.
 #[test]
 fn a_channel_survives_a_restore_and_reports_the_holders_departure() {
     let Some(lab) = cluster() else { return };

@@ -10,6 +10,7 @@ fn shared_files(node: &Node) -> usize {
     fs::read_dir(node.path("/dev/shm")).expect("it exists").count()
 }
 
+/// Users of corosync reported that shared memory leaked after a client or the daemon had died.
 #[test]
 fn dead_clients_and_daemons_leave_nothing_behind() {
     let Some(lab) = single("") else { return };
@@ -35,6 +36,7 @@ fn dead_clients_and_daemons_leave_nothing_behind() {
     assert_eq!(clients.map(outcome), ["CS_ERR_LIBRARY"; 2]);
 }
 
+/// Users of corosync reported shared memory that was truncated under the daemon.
 #[test]
 fn damaged_ring_buffers_close_only_their_connection() {
     let Some(lab) = single("") else { return };
@@ -75,6 +77,7 @@ fn a_full_file_system_refuses_only_new_clients() {
     lab.wait_until("the space is free", || outcome(client(node, "connect").spawn()) == "CS_OK");
 }
 
+/// Users of corosync reported that such a client caused memory growth, hangs and log floods.
 #[test]
 fn a_client_that_never_reads_is_disconnected() {
     let Some(lab) = single("reader_backlog_soft: 4194304\nreader_timeout_ms: 2000") else { return };

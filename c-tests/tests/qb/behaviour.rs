@@ -66,6 +66,8 @@ fn a_blocked_sender_can_make_calls_and_loses_nothing() {
     lab.node(1).wait_for_log("until it has read its own backlog");
 }
 
+/// libqb rounds the size of a ring buffer differently on ARM, MIPS and PowerPC. A daemon that ignores this corrupts
+/// messages.
 #[test]
 fn messages_stay_intact_with_the_page_sizes_of_other_architectures() {
     let Some(lab) = single("") else { return };

@@ -64,6 +64,7 @@ fn rejoin_a_shrunken_cluster(others: Engine) {
     expect(&lab, &[2, 5, 6], "quorate 1");
 }
 
+/// Guards against nodes that rejoin keeping a higher threshold than their ring.
 #[test]
 fn last_man_standing_has_one_verdict() {
     rejoin_a_shrunken_cluster(Evensong);
@@ -74,6 +75,7 @@ fn last_man_standing_has_one_verdict_with_corosync() {
     rejoin_a_shrunken_cluster(Corosync);
 }
 
+/// A stale `ev_tracking` file would make a minority quorate after a switch back to corosync.
 #[test]
 fn corosync_inherits_no_stale_expected_votes() {
     if !Corosync.is_available() {
@@ -91,6 +93,7 @@ fn corosync_inherits_no_stale_expected_votes() {
     expect(&lab, &[1, 2], "quorate 0, expected 5");
 }
 
+/// Guards against the members of one ring disagreeing under a tie-breaker list.
 #[test]
 fn a_restarted_node_shares_the_verdict_of_its_half() {
     for others in [Evensong, Corosync] {
@@ -140,6 +143,7 @@ fn only_corosync_nodes_become_quorate_when_the_losing_half_re_forms() {
     });
 }
 
+/// Otherwise `two_node` would make both partitions quorate.
 #[test]
 fn two_node_is_ignored_with_three_nodes() {
     let Some(lab) = cluster(&[Evensong; 3], "two_node: 1") else { return };

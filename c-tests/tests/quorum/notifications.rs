@@ -1,5 +1,5 @@
-//! One client tracks cpg, quorum and votequorum at once (cases B22 and B53). Each service must send the same
-//! notifications as on corosync, and name the same rings.
+//! One client tracks cpg, quorum and votequorum at once. Each service must send the same notifications as on corosync,
+//! and name the same rings.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -129,6 +129,8 @@ fn notifications(engine: Engine, fast: bool) -> Option<String> {
     Some(first.by_source())
 }
 
+/// Users of corosync reported group and quorum events in varying order, crashes that appeared as leaves, several events
+/// for one change, and restarts without an event.
 #[test]
 fn all_services_send_the_same_notifications_as_on_corosync() {
     if !Engine::Corosync.is_available() {

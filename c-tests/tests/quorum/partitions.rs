@@ -1,4 +1,5 @@
-//! Quorum faults that corosync's users have reported (docs/CASES.md), tested with real daemons.
+//! Quorum when nodes start apart, cannot all reach each other, or have been removed from the nodelist. Each test covers
+//! a fault that corosync's users have reported.
 
 use std::time::Duration;
 
@@ -13,6 +14,7 @@ fn shown(lab: &Lab, number: usize, line: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
+/// In the report, both halves were quorate after a restart.
 #[test]
 fn the_nodes_of_a_cluster_shrunk_to_two_wait_for_each_other_at_the_start() {
     let Some(lab) = Lab::new(3) else { return };
@@ -36,6 +38,7 @@ fn the_nodes_of_a_cluster_shrunk_to_two_wait_for_each_other_at_the_start() {
     assert!(view(&lab, &[1, 2]).starts_with("quorate 1"));
 }
 
+/// In the report, a partition while a node rejoined left both nodes active.
 #[test]
 fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     let Some(lab) = Lab::new(2) else { return };
@@ -62,6 +65,7 @@ fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     }
 }
 
+/// In the report, partial connectivity made the ring form and break endlessly.
 #[test]
 fn a_majority_keeps_quorum_when_one_pair_has_no_connectivity() {
     let Some(lab) = Lab::new(3) else { return };

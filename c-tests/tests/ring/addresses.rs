@@ -24,6 +24,7 @@ pub fn run(node: &Node, command: &str) -> (Option<i32>, String) {
     (done.code(), done.stdout + &done.stderr)
 }
 
+/// Guards against host names that resolve to 127.0.1.1 leaving each node quorate alone.
 #[test]
 fn a_name_uses_its_reachable_address_without_an_error() {
     for transport in ["udpu", "knet"] {
@@ -60,6 +61,7 @@ fn a_node_is_not_quorate_until_it_has_a_reachable_address() {
     }
 }
 
+/// Guards against a reload moving the link to the new address of a host name.
 #[test]
 fn a_reload_keeps_the_addresses_of_a_working_link() {
     for transport in ["udpu", "udp", "knet"] {

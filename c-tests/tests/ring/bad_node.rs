@@ -36,6 +36,7 @@ fn beside_corosync_only_the_node_that_receives_nothing_is_removed() {
     without_node_2(Config::default().token(600), [Corosync, Evensong, Evensong], drop_all);
 }
 
+/// Guards against one lossy node stopping all delivery.
 #[test]
 fn a_leased_ring_removes_a_node_with_heavy_loss() {
     let fault = |lab: &Lab| {

@@ -1,4 +1,5 @@
-//! Faults that corosync's users have reported and whose tests need several real daemons. `docs/CASES.md` lists them.
+//! A working ring withstands a removed node, broken state files, invalid frames and stalled disks, and its clients see
+//! each change in order. Each test covers a fault that corosync's users have reported.
 
 use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
@@ -190,6 +191,7 @@ fn a_stalled_state_directory_does_not_break_the_ring() {
     assert_eq!(warnings, 1, "{}", node.log());
 }
 
+/// In the report, evs delivered no initial configuration, or wrong rings.
 #[test]
 fn evs_reports_every_configuration_in_order_with_the_messages() {
     let Some(lab) = Lab::new(3) else { return };

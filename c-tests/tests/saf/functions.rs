@@ -65,6 +65,7 @@ fn exercise(lib: &str) {
     assert_eq!(used, sonames.map(str::to_owned).collect());
 }
 
+/// The results include those for released lock ids, invalid flags and invalid versions.
 #[test]
 fn every_function_of_every_soname() {
     exercise("lib");

@@ -251,6 +251,8 @@ fn a_cut_off_node_gives_up_its_resource_no_later_than_on_corosync() {
     assert_as_safe_as_corosync(3, Some(1000));
 }
 
+/// With two nodes and `auto_tie_breaker`, a link that fails gradually must not leave both quorate, or pacemaker could
+/// run a resource twice.
 #[test]
 #[ignore = "takes five minutes: make test-slow"]
 fn the_loser_of_a_tie_gives_up_its_resource_no_later_than_on_corosync() {

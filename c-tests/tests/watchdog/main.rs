@@ -40,6 +40,7 @@ fn start_daemon(machine: &mut Machine) {
     assert_eq!(state(machine), "active");
 }
 
+/// Users of corosync reported that invalid configuration files and disk stalls caused watchdog resets.
 #[test]
 #[ignore = "needs an emulated machine: make watchdog"]
 fn the_machine_restarts_when_the_daemon_hangs_or_dies_and_only_then() {

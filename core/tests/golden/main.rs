@@ -1,6 +1,6 @@
 //! Tests the codecs with frames captured from corosync. Each frame, including the service messages in it, must decode
 //! to its annotation and encode back to the same bytes. A damaged frame may be rejected or decode differently, but must
-//! not cause a panic. The case numbers refer to docs/CASES.md.
+//! not cause a panic. Users of corosync reported faults with truncated frames, and integer overflows in counts.
 
 mod annotation;
 mod describe;
@@ -186,7 +186,7 @@ fn data_of_a_message_in_four_frames() {
     assert_eq!(&incoming.bytes[data], expected);
 }
 
-/// Case B79: every truncation of every captured frame is rejected.
+/// Every truncation of every captured frame is rejected.
 #[test]
 fn every_truncation_of_every_frame() {
     for golden in annotation::all().values() {
@@ -200,8 +200,8 @@ fn every_truncation_of_every_frame() {
     }
 }
 
-/// Case B79: joins are rejected if their list counts overflow when added, or exceed the limit of 384 nodes. The counts
-/// are at offsets 17 and 21.
+/// Joins are rejected if their list counts overflow when added, or exceed the limit of 384 nodes. The counts are at
+/// offsets 17 and 21.
 #[test]
 fn joins_with_invalid_counts() {
     let all = annotation::all();
@@ -219,8 +219,8 @@ fn joins_with_invalid_counts() {
     }
 }
 
-/// Case B79: commit tokens of any length are rejected if their member count (offset 37, at most 384) or index (offset
-/// 33) is invalid.
+/// Commit tokens of any length are rejected if their member count (offset 37, at most 384) or index (offset 33) is
+/// invalid.
 #[test]
 fn commit_tokens_of_every_length() {
     let all = annotation::all();

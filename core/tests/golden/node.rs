@@ -1,5 +1,5 @@
-//! Feeds invalid frames to a complete node (case B79 of docs/CASES.md). The node must ignore truncated frames and
-//! frames with invalid counts: they cause no output other than log lines.
+//! Feeds invalid frames to a complete node. The node must ignore truncated frames and frames with invalid counts: they
+//! cause no output other than log lines.
 
 use bytes::Bytes;
 use evensong_core::config::NodeConfig;

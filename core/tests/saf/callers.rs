@@ -31,6 +31,7 @@ fn done(tag: u64, lock: Option<LockStatus>) -> Event {
     Event::Done { tag, status: Status::Ok.code(), lock }
 }
 
+/// The caller must be told that an orphan lock blocks its request.
 #[test]
 fn a_request_behind_an_orphan_ends_at_once() {
     let mut rig = with_holder(true);

@@ -55,7 +55,6 @@ mod tests {
 
     #[test]
     fn stubs_do_not_count_as_implemented() {
-        // A19 in the test's name is an entry of `docs/CASES.md`.
         let page = page::text(&table::read(&root()).expect("the symbol lists"));
         for (library, counts) in [("libcoroipcc.so.4", "| 0 of 12 | 0 | 12 |"), ("libcfg.so.6", "| 11 of 12 | 1 | 0 |")]
         {

@@ -101,8 +101,9 @@ fn the_provider_decides_quorum_and_a_node_without_one_is_quorate() {
     assert_eq!((fixture.events(OLD), fixture.events(NEW)), (vec![event.clone()], vec![event]));
 }
 
-/// Case B53 of docs/CASES.md: each completed synchronization gives one event. A restarted node appears in both the
-/// `left` and the `joined` list of that event, even if the ring changed several times before synchronization completed.
+/// Each completed synchronization gives one event. A restarted node appears in both the `left` and the `joined` list of
+/// that event, even if the ring changed several times before synchronization completed. Users of corosync reported
+/// several events for one change, and restarts without an event.
 #[test]
 fn joined_and_left_lists() {
     let mut fixture = Fixture::new(true);

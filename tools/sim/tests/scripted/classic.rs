@@ -1,6 +1,5 @@
 //! One bad node in a ring that runs the classic Totem membership protocol instead of fast membership. Such a ring
-//! should behave like corosync, so each fault is also applied to a ring whose nodes all emulate corosync. The ids in
-//! test names, such as R01, refer to `docs/CASES.md`.
+//! should behave like corosync, so each fault is also applied to a ring whose nodes all emulate corosync.
 
 use evensong_contract::Transport;
 use evensong_sim::knet::{over_knet, KnetOptions};
@@ -169,6 +168,7 @@ fn a_node_that_receives_nothing_costs_no_more_than_on_corosync() {
     }
 }
 
+/// Guards against one node with heavy packet loss stopping all delivery.
 #[test]
 fn a_lossy_node_costs_no_more_than_on_corosync() {
     assert_like_corosync(3, 120, |case, scenario| {
@@ -221,6 +221,7 @@ fn trickle(case: Case, slow: &[usize]) {
     }
 }
 
+/// Guards against a cut-off node keeping quorum while old frames arrive.
 #[test]
 fn old_frames_do_not_keep_a_node_on_its_ring() {
     for knet in [false, true] {

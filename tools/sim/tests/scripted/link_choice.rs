@@ -1,5 +1,4 @@
-//! Checks which knet link carries the data when some links are slow or lossy, under the ring's real traffic. The ids in
-//! test names, such as F04, refer to `docs/CASES.md`.
+//! Checks which knet link carries the data when some links are slow or lossy, under the ring's real traffic.
 
 use evensong_core::knet::Policy;
 use evensong_core::stats::knet::LinkCounters;

@@ -1,5 +1,4 @@
-//! Link faults, key rotation and session keys with the knet transport. The ids in test names, such as B67, refer to
-//! `docs/CASES.md`.
+//! Link faults, key rotation and session keys with the knet transport.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +25,7 @@ fn survives(fault: LinkFault, policy: Policy, redundant: bool, seconds: u64) {
     assert!(report.link_faults > seconds && report.delivered > 50 * seconds, "{report:?}");
 }
 
+/// Users of corosync reported that one interface going down stopped both links.
 #[test]
 fn one_failed_link_changes_no_membership() {
     for policy in [Policy::Passive, Policy::Active, Policy::RoundRobin] {
@@ -42,6 +42,7 @@ fn one_failed_link_changes_no_membership() {
     }
 }
 
+/// Users of corosync reported that a host stayed unreachable after its link had flapped.
 #[test]
 fn links_recover_after_hundreds_of_overlapping_cuts() {
     survives(LinkFault::Cut, Policy::Passive, false, rounds(150).into());

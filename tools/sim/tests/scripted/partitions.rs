@@ -1,13 +1,12 @@
-//! Simulates field reports about network partitions. The ids, such as B16, refer to `docs/CASES.md`. The checkers
-//! verify group membership and message order throughout.
+//! Simulates reports by corosync's users about network partitions. The checkers verify group membership and message
+//! order throughout.
 
 use evensong_proto::ids::NodeId;
 use evensong_sim::quorum_options::Rule;
 use evensong_sim::rng::Rng;
 use evensong_sim::scenario::{rounds, Scenario};
 
-/// B16: after a merge, clients received many configuration changes instead of one, with member lists that no node ever
-/// had.
+/// After a merge, clients received many configuration changes instead of one, with member lists that no node ever had.
 #[test]
 fn partitions_and_merges_cost_each_group_one_change() {
     let mut options = Scenario::options(3);
@@ -29,7 +28,7 @@ fn partitions_and_merges_cost_each_group_one_change() {
     scenario.end();
 }
 
-/// B28: two nodes were partitioned while the third died, and then rejected each other forever.
+/// Two nodes were partitioned while the third died, and then rejected each other forever.
 #[test]
 fn two_nodes_merge_after_a_partition_in_which_the_third_died() {
     for round in 0..u64::from(rounds(30)) {
@@ -56,7 +55,7 @@ fn two_nodes_merge_after_a_partition_in_which_the_third_died() {
     }
 }
 
-/// B30: two nodes cannot reach each other, while the others reach both. corosync re-forms the ring again and again.
+/// Two nodes cannot reach each other, while the others reach both. corosync re-forms the ring again and again.
 #[test]
 fn one_broken_path_causes_at_most_three_membership_changes() {
     for (hosts, one, other) in [(3, 0, 2), (3, 0, 1), (3, 1, 2), (5, 0, 4), (5, 1, 2)] {
@@ -81,8 +80,8 @@ fn one_broken_path_causes_at_most_three_membership_changes() {
     }
 }
 
-/// B38: a node that was removed from the nodelist disrupted the others, which accepted its packets but sent it nothing.
-/// A one-way cut models that.
+/// A node that was removed from the nodelist disrupted the others, which accepted its packets but sent it nothing. A
+/// one-way cut models that.
 #[test]
 fn a_node_that_receives_nothing_causes_at_most_three_membership_changes() {
     let mut scenario = Scenario::new(4);
@@ -101,8 +100,8 @@ fn a_node_that_receives_nothing_causes_at_most_three_membership_changes() {
     scenario.end();
 }
 
-/// B36: corosync aborted on assertions when a network recovered. This runs half an hour of cuts, crashes and starts.
-/// After each repair, all nodes must form one ring.
+/// corosync aborted on assertions when a network recovered. This runs half an hour of cuts, crashes and starts. After
+/// each repair, all nodes must form one ring.
 #[test]
 fn half_an_hour_in_which_something_fails_every_other_second() {
     let mut options = Scenario::options(3);

@@ -1,4 +1,4 @@
-//! Simulates field reports about daemons that start, stop and crash. The ids, such as B12, refer to `docs/CASES.md`.
+//! Simulates reports by corosync's users about daemons that start, stop and crash.
 
 use bytes::Bytes;
 use evensong_core::ring::number;
@@ -19,7 +19,7 @@ fn assert_no_stale_members(scenario: &Scenario, host: usize) {
     }
 }
 
-/// B12: a node joined and left within one service synchronization, and its processes stayed in the other nodes' groups.
+/// A node joined and left within one service synchronization, and its processes stayed in the other nodes' groups.
 #[test]
 fn a_node_that_joins_briefly_leaves_no_stale_group_members() {
     for kills in [false, true] {
@@ -78,7 +78,7 @@ fn orders(hosts: &[usize]) -> Vec<Vec<usize>> {
     all
 }
 
-/// B26: after restarts in a certain order, two nodes could not agree.
+/// After restarts in a certain order, two nodes could not agree.
 #[test]
 fn restarts_in_every_order() {
     let orders = orders(&[0, 1, 2, 3]);
@@ -101,7 +101,7 @@ fn restarts_in_every_order() {
     }
 }
 
-/// B32: a node that was paused or restarted rejoined only after minutes, and failure detection was slow afterwards.
+/// A node that was paused or restarted rejoined only after minutes, and failure detection was slow afterwards.
 #[test]
 fn after_a_pause_a_node_is_back_at_once() {
     let mut scenario = Scenario::new(2);
@@ -131,7 +131,7 @@ fn ring(scenario: &Scenario) -> RingId {
     checker.configs[checker.views[0].config.expect("the node is in a ring")].ring
 }
 
-/// B40: ring sequence numbers near their maximum. The largest stored value that a node accepts leaves room for more
+/// Tests ring sequence numbers near their maximum. The largest stored value that a node accepts leaves room for more
 /// rings than will ever form, and nodes with very different values merge and split normally.
 #[test]
 fn large_ring_sequence_numbers_do_not_prevent_merges() {
@@ -178,7 +178,7 @@ fn forge(scenario: &mut Scenario, from: u32, ring_seq: u64) {
     scenario.run(scenario.settle_ms());
 }
 
-/// B40: a forged join with an excessive ring sequence number is ignored.
+/// A forged join with an excessive ring sequence number is ignored.
 #[test]
 fn a_forged_join_does_not_use_up_the_ring_numbers() {
     for from in [2, 9] {
@@ -198,7 +198,7 @@ fn a_forged_join_does_not_use_up_the_ring_numbers() {
     }
 }
 
-/// B40: a forged join has a large but acceptable ring sequence number. The nodes adopt numbers up to 2^48 at once, but
+/// A forged join has a large but acceptable ring sequence number. The nodes adopt numbers up to 2^48 at once, but
 /// beyond that each join advances the ring's number only by a bounded step. A node that restarts afterwards still
 /// merges with the others.
 #[test]
@@ -220,8 +220,8 @@ fn an_accepted_forged_join_locks_no_node_out() {
     scenario.end();
 }
 
-/// B95: a node started during traffic, and a client on it joined a group immediately. The client received partial
-/// messages, or received membership changes in the wrong order.
+/// A node started during traffic, and a client on it joined a group immediately. The client received partial messages,
+/// or received membership changes in the wrong order.
 #[test]
 fn a_client_that_joins_immediately_receives_its_own_join_first() {
     let mut options = Scenario::options(3);

@@ -1,12 +1,11 @@
-//! Simulates field reports about messages that are in flight during a fault. The ids, such as B14, refer to
-//! `docs/CASES.md`.
+//! Simulates reports by corosync's users about messages that are in flight during a fault.
 
 use evensong_sim::faults::{Moment, Strike, Trap};
 use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::world::World;
 
-/// B14: messages that a node had sent before a pause were delivered before the change that announced its return, or a
-/// partly sent message blocked service synchronization.
+/// Messages that a node had sent before a pause were delivered before the change that announced its return, or a partly
+/// sent message blocked service synchronization.
 #[test]
 fn messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
     let mut options = Scenario::options(2);
@@ -28,8 +27,8 @@ fn messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
     scenario.end();
 }
 
-/// B34: data arrived almost a second after the token, and after `fail_recv_const` rotations a node was declared unable
-/// to receive.
+/// Data arrived almost a second after the token, and after `fail_recv_const` rotations a node was declared unable to
+/// receive.
 #[test]
 fn late_data_causes_no_membership_change() {
     for late_host in 0..3 {
@@ -53,9 +52,9 @@ fn late_data_causes_no_membership_change() {
     }
 }
 
-/// B34: data is missing for longer than `fail_recv_const` rotations and `fail_recv_time`. The node logs "FAILED TO
-/// RECEIVE" and leaves the ring, the others continue, and it rejoins when the network recovers. The checkers verify
-/// that no message is lost.
+/// Data is missing for longer than `fail_recv_const` rotations and `fail_recv_time`. The node logs "FAILED TO RECEIVE"
+/// and leaves the ring, the others continue, and it rejoins when the network recovers. The checkers verify that no
+/// message is lost.
 #[test]
 fn a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
     for deaf_host in 0..3 {
@@ -86,8 +85,8 @@ fn a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
     }
 }
 
-/// B41: a full frame could not be retransmitted during recovery, which adds a second header. The checkers verify the
-/// frame size in every run.
+/// A full frame could not be retransmitted during recovery, which adds a second header. The checkers verify the frame
+/// size in every run.
 #[test]
 fn full_frames_are_recovered() {
     for round in 0..rounds(30) {
@@ -115,7 +114,7 @@ fn full_frames_are_recovered() {
     }
 }
 
-/// B43: a token that was lost during recovery, or duplicate commit tokens, re-formed the ring again and again.
+/// A token that was lost during recovery, or duplicate commit tokens, re-formed the ring again and again.
 #[test]
 fn duplicates_of_every_frame_cause_no_membership_change() {
     let mut scenario = Scenario::new(3);

@@ -79,8 +79,8 @@ fn wait_for_all_follows_two_node_unless_it_is_set() {
     assert_eq!(features(&both), (Some(1), false, true, vec![Remark::TwoNodeOff]));
 }
 
-/// Case B45 of docs/CASES.md: a tie-breaker could make two partitions of an odd-sized cluster quorate. With node 5 of
-/// five down, nodes 1 and 2 win the tie against nodes 3 and 4. Node 5 then starts and joins nodes 3 and 4, and these
+/// Users of corosync reported that a tie-breaker could make two partitions of an odd-sized cluster quorate. With node 5
+/// of five down, nodes 1 and 2 win the tie against nodes 3 and 4. Node 5 then starts and joins nodes 3 and 4, and these
 /// three are a majority.
 #[test]
 fn no_tie_breaker_for_odd_clusters_without_wait_for_all() {

@@ -1,6 +1,5 @@
 //! Sequences of membership changes that could make the members of a ring disagree on quorum, or make two rings quorate.
-//! Each test states the correct result. A *primary* is a ring that was quorate. The case numbers in test names refer to
-//! docs/CASES.md.
+//! Each test states the correct result. A *primary* is a ring that was quorate.
 
 use super::*;
 

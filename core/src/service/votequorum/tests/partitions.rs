@@ -1,5 +1,5 @@
-//! Checks quorum in every possible partition of small clusters, with several combinations of options. The case numbers
-//! refer to docs/CASES.md.
+//! Checks quorum in every possible partition of small clusters, with several combinations of options. Users of corosync
+//! reported that a tie-breaker made both partitions of an odd-sized cluster quorate.
 
 use proptest::prelude::*;
 
@@ -70,7 +70,7 @@ fn expected(name: &str, count: u32, part: &[u32]) -> bool {
     size > count / 2 || half && tie_breaker.is_some_and(|node| part.contains(&node))
 }
 
-/// Case B45: clusters of 2 to 6 nodes split into two or three partitions.
+/// Clusters of 2 to 6 nodes split into two or three partitions.
 #[test]
 fn every_partition_of_a_cluster() {
     let mut seen = 0;
@@ -98,9 +98,9 @@ fn every_partition_of_a_cluster() {
     assert!(seen > 1500, "only {seen} splits were checked");
 }
 
-/// Case B45: a partition keeps its quorum state when its ring forms again, even if synchronization is interrupted in
-/// between. In particular, it must not gain quorum that way, because the other members of the last quorate ring may
-/// still be quorate in their own partition.
+/// A partition keeps its quorum state when its ring forms again, even if synchronization is interrupted in between. In
+/// particular, it must not gain quorum that way, because the other members of the last quorate ring may still be
+/// quorate in their own partition.
 #[test]
 fn partitions_that_form_their_rings_again() {
     for (count, mixed) in (2..=6).map(|count| (count, false)).chain((2..=5).map(|count| (count, true))) {
@@ -122,7 +122,7 @@ fn partitions_that_form_their_rings_again() {
     }
 }
 
-/// Case B45 with one to three votes per node: a tie-breaker must not grant quorum if the other nodes can have it.
+/// With one to three votes per node, a tie-breaker must not grant quorum if the other nodes can have it.
 #[test]
 fn a_tie_breaker_with_unequal_votes() {
     // Each base-3 digit of `all` selects the votes of one node.

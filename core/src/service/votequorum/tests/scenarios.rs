@@ -1,5 +1,4 @@
-//! Scenario tests of votequorum: the examples of votequorum(5), the quorum device, and client requests. The case
-//! numbers refer to docs/CASES.md.
+//! Scenario tests of votequorum: the examples of votequorum(5), the quorum device, and client requests.
 
 use super::*;
 
@@ -21,6 +20,7 @@ fn runtime(cluster: &Cluster, node: u32, key: &str) -> Option<Value> {
     cluster.nodes[&node].maps.config.get(&format!("runtime.votequorum.{key}")).cloned()
 }
 
+/// Users of corosync reported that a partition while a node rejoined left both nodes active.
 #[test]
 fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     let options = QuorumOptions { two_node: true, ..listed(1..=2) };
@@ -42,7 +42,7 @@ fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     assert!(cluster.quorate(2));
 }
 
-/// Case B47: a running cluster is reconfigured from three nodes to `two_node`, and both nodes then restart separately.
+/// A running cluster is reconfigured from three nodes to `two_node`, and both nodes then restart separately.
 #[test]
 fn two_nodes_wait_for_each_other_also_when_they_were_three() {
     let mut cluster = Cluster::new(&listed(1..=3));
@@ -177,7 +177,7 @@ fn a_node_that_remembers_more_votes_comes_back_to_a_cluster_with_quorum() {
     }
 }
 
-/// Case B49: invalid expected votes are rejected, and change nothing.
+/// Invalid expected votes are rejected, and change nothing.
 #[test]
 fn expected_votes_are_checked() {
     let mut cluster = Cluster::new(&listed(1..=3));

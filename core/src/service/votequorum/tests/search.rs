@@ -221,9 +221,8 @@ fn search(bounds: &[[usize; 3]], filter: &str) -> BTreeSet<Exception> {
     exceptions
 }
 
-/// The two invariants are that a ring's members agree, and that two rings are quorate only under an exception. Case A18
-/// of docs/CASES.md is about tests that pass without having checked their claim, so this test also checks that the
-/// search reaches some exceptions.
+/// The two invariants are that a ring's members agree, and that two rings are quorate only under an exception. A search
+/// could pass without having checked that claim, so this test also checks that the search reaches some exceptions.
 #[test]
 fn small_clusters_keep_both_invariants() {
     let reached = search(&[[2, 2, 2], [3, 1, 1]], "");

@@ -1,4 +1,5 @@
-//! Tests in which most replicas restart or stop, including the cases API-3 to API-6 of `docs/CASES.md`.
+//! Tests in which most replicas restart or stop. An empty or older state must not silently replace one with
+//! acknowledged updates, and a stopped replica must not stop the others.
 
 use std::collections::BTreeSet;
 
