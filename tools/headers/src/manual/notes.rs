@@ -24,7 +24,7 @@ const NO_VOTEQUORUM: &str = " The same error results if corosync.conf(5) names n
 const DISPATCHING: &str = "
 A handle's descriptor is readable exactly while an event has not yet been handed to a callback, or the connection has
 ended. That also holds inside a callback. A callback may call any function of the library, including the dispatch
-function. DISPATCH.md in evensong's documentation has the full rules.";
+function. docs/programming/DISPATCH.md in evensong's documentation has the full rules.";
 
 const MEMORY: &str = "
 When malloc(3) fails, the library takes allocations of up to 17 KiB from a static reserve, so ordinary calls and callbacks
