@@ -1,7 +1,7 @@
 /*
- * Checks the rules of docs/programming/DISPATCH.md with any generation of libcpg, or with -DEVS of libevs. Each argument names a
- * scenario, and is printed when that has passed. The scenarios that transfer data send more than the ring buffers hold.
- * $MEMBERS is the number of instances that run the scenario "transfer" together.
+ * Checks the rules of docs/programming/DISPATCH.md with any generation of libcpg, or with -DEVS of libevs. Each
+ * argument names a scenario, and is printed when that has passed. The scenarios that transfer data send more than the
+ * ring buffers hold. $MEMBERS is the number of instances that run the scenario "transfer" together.
  */
 #define _GNU_SOURCE
 #ifdef EVS

@@ -113,7 +113,8 @@ impl RandomWalk {
     }
 }
 
-/// Like `cmapctl::normalize`, and also removes the keys that corosync gets wrong after a reload (`docs/reference/QUIRKS.md`).
+/// Like `cmapctl::normalize`, and also removes the keys that corosync gets wrong after a reload
+/// (`docs/reference/QUIRKS.md`).
 fn normalize(shown: &str) -> String {
     let wrong = [".bindnetaddr ", ".knet_ping_interval ", ".knet_ping_timeout "];
     let lines = cmapctl::normalize(shown);

@@ -183,7 +183,8 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         let failure =
             |what: &str| format!("{seen}{step}: {what} on {engines:?}:\n{}\n{}", states.join("\n"), lab.log_tails());
         // With a tie-breaker list, the corosync members of the losing half become quorate when it re-forms
-        // (docs/concepts/QUORUM.md). After an unplanned ring, the check for two quorate partitions therefore ignores them.
+        // (docs/concepts/QUORUM.md). After an unplanned ring, the check for two quorate partitions therefore ignores
+        // them.
         let counts_as_split = |node| is_evensong(node) || unplanned.is_empty() || !has_tie_breaker_list(options);
         let quorate = present.iter().zip(&states).filter(|(part, lines)| {
             // `view_unless` returns one line for all members, and `stable_states` one for each. `cycle` covers both.

@@ -1,5 +1,5 @@
-//! Measures the frontier (docs/internals/CONTRACT.md) of both daemons. `EVENSONG_FRONTIER` selects the rows whose names contain
-//! it.
+//! Measures the frontier (docs/internals/CONTRACT.md) of both daemons. `EVENSONG_FRONTIER` selects the rows whose names
+//! contain it.
 //!
 //! Each run is saved in `target/frontier` under a hash of the daemon and the scenario. An interrupted measurement thus
 //! continues, and a change to evensong repeats no run of corosync.

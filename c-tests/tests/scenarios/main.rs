@@ -1,5 +1,5 @@
-//! Checks the membership contract (docs/internals/CONTRACT.md) on real daemons, with corosync as the reference. The scenarios and
-//! checks are those of the simulator.
+//! Checks the membership contract (docs/internals/CONTRACT.md) on real daemons, with corosync as the reference. The
+//! scenarios and checks are those of the simulator.
 //!
 //! `EVENSONG_SCENARIO` names one file to play instead of all in `tools/contract/scenarios`. `EVENSONG_KIND`,
 //! `EVENSONG_SEED` and `EVENSONG_SCHEDULES` choose the random schedules.

@@ -1,5 +1,5 @@
-//! Writes the "Headers" section of `docs/reference/COMPAT.md`: the legacy headers in `include/legacy`, and the upstream headers
-//! that evensong does not provide.
+//! Writes the "Headers" section of `docs/reference/COMPAT.md`: the legacy headers in `include/legacy`, and the upstream
+//! headers that evensong does not provide.
 
 use std::fmt::Write;
 use std::fs;

@@ -1,5 +1,5 @@
-//! Generates `docs/reference/COMPAT.md`. The page lists the functions of upstream's client libraries, says for each whether
-//! evensong implements it, and lists the headers.
+//! Generates `docs/reference/COMPAT.md`. The page lists the functions of upstream's client libraries, says for each
+//! whether evensong implements it, and lists the headers.
 //!
 //! `ffi/abi/upstream.tsv` lists upstream's exports. `ffi/abi/libraries.tsv` and each library's `.versions` file list
 //! evensong's. In a `.versions` file, a stub has a comment after its name:

@@ -31,7 +31,8 @@ pub fn text(directories: &Directories) -> String {
     }
     text += "    cc -o hello examples/hello.c $(pkg-config --cflags --libs libcpg libcorosync_common)\n";
     text += "    evensong sandbox -- ./hello\n";
-    text + "\nFor existing binaries, see docs/programming/LEGACY.md. For a real cluster, see docs/operating/FIRST-CLUSTER.md.\n"
+    text += "\nFor existing binaries, see docs/programming/LEGACY.md.\n";
+    text + "For a real cluster, see docs/operating/FIRST-CLUSTER.md.\n"
 }
 
 /// A path as one word of a shell command.

@@ -1,5 +1,5 @@
-//! Checks the targets of fast membership (`docs/concepts/FAILOVER.md`) at 3 and 16 nodes, with the default failure timeout and
-//! with 1000 ms.
+//! Checks the targets of fast membership (`docs/concepts/FAILOVER.md`) at 3 and 16 nodes, with the default failure
+//! timeout and with 1000 ms.
 //!
 //! Hosts are numbered from 0, but member lists hold node ids, which start at 1. A path that drops large frames is
 //! modelled with `long_late`, which delays them beyond the end of the run.
@@ -218,8 +218,8 @@ fn with_a_budget_a_large_ring_removes_a_node_that_flaps() {
     assert_eq!(scenario.members(0).len(), LARGE.nodes - 1);
 }
 
-/// The outages are the longest silences that `docs/concepts/FAILOVER.md` says never remove a node: 0.65 s with a failure timeout
-/// of 1 s, and otherwise (0.99 × timeout) - 1 s.
+/// The outages are the longest silences that `docs/concepts/FAILOVER.md` says never remove a node: 0.65 s with a
+/// failure timeout of 1 s, and otherwise (0.99 × timeout) - 1 s.
 #[test]
 fn a_large_ring_survives_the_longest_documented_outage() {
     let hosts = Vec::from_iter(0..LARGE.nodes);

@@ -1,5 +1,5 @@
-//! Slow and stalled readers (`docs/concepts/FLOW-CONTROL.md`). In every test, the flow-control checker also verifies that
-//! backlogs stay bounded and that each disconnect is justified.
+//! Slow and stalled readers (`docs/concepts/FLOW-CONTROL.md`). In every test, the flow-control checker also verifies
+//! that backlogs stay bounded and that each disconnect is justified.
 //!
 //! When a reader's backlog exceeds the soft limit, its node announces a *hold*, which blocks the group's heavy senders
 //! on all nodes. An `incapable` host runs a release that ignores holds.

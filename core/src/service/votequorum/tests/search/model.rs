@@ -44,8 +44,8 @@ pub enum Action {
     CancelWait(u8),
 }
 
-/// The cases in "When two partitions can be quorate" in docs/concepts/QUORUM.md. Even in these cases, the members of one ring
-/// must agree on quorum.
+/// The cases in "When two partitions can be quorate" in docs/concepts/QUORUM.md. Even in these cases, the members of
+/// one ring must agree on quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Exception {
     TwoNode,
