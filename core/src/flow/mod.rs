@@ -12,7 +12,7 @@
 //! - `scheduler` shares the ring fairly among the senders that remain.
 //!
 //! corosync ignores holds. Its senders can be slowed only by delaying (*throttling*) the token. A *call* is a request
-//! whose client waits for a reply, such as `cpg_join`. See `docs/concepts/FLOW-CONTROL.md` for the limits.
+//! whose client waits for a reply, such as `cpg_join`. See `docs/reference/LIMITS.md` for the limits.
 
 mod allowance;
 mod announcer;

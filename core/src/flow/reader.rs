@@ -1,7 +1,8 @@
 //! Backpressure from one receiving client (a *reader*), in three stages of its backlog of unread events.
 //!
 //! 1. Below the soft limit, events are buffered. If the reader is fast and only needs to catch up, flooding senders
-//!    are *paced*, that is, made to wait briefly.
+//!    are *paced*, that is, made to wait briefly. That is cheaper than buffering, because an event that passes through
+//!    the backlog is copied twice more than one that goes straight into the client's ring buffer.
 //! 2. Above it, the reader places a *hold* on its groups, which blocks their heavy senders. Near the hard limit, the
 //!    token is also delayed if the senders ignore holds, as those on corosync do.
 //! 3. The client is disconnected at the hard limit, or when it blocks senders without reading for the timeout.

@@ -224,7 +224,8 @@ impl<K: PacketKey + PartialEq> Session<K> {
     }
 }
 
-/// The input to the hash that gives a session's salt: the ring id, and each member's id and random value.
+/// The input to the hash that gives a session's salt: the ring id, and each member's id and random value, in
+/// ascending order of the ids. All numbers are big-endian. The daemon's hash is SHA-256.
 fn salt_input(ring: RingId, salts: &[(NodeId, Salt)]) -> Vec<u8> {
     let mut bytes = [&ring.rep.0.to_be_bytes()[..], &ring.seq.to_be_bytes()].concat();
     for (node, salt) in salts {
