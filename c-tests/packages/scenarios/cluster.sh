@@ -1,5 +1,5 @@
 # Follows docs/operating/SWITCHING.md on an encrypted three-node pcs cluster that runs a resource. Also tests reboots, the
-# upgrade from evensong 0.2.0, and switching back to corosync.
+# upgrade from evensong 0.2.0, switching back to corosync, and the maintenance mode of docs/operating/UPGRADING.md.
 
 nodes=(node1 node2 node3)
 
@@ -40,6 +40,9 @@ maintain() {
 			grep "^Nodes: *2" /run/quorum; fails grep "^Quorate: *No" /run/quorum'
 	done
 }
+
+switch_to_0_2_0() { maintain "$1" evensong on "$1" "pcs cluster stop; apt purge evensong libevensong; $to_0_2_0; pcs cluster start"; }
+runs_this_build() { on "$1" 'evensong status --json | grep "$(evensong --version | cut -d " " -f 2)"'; }
 
 step 'pcs cluster setup on corosync'
 for node in "${nodes[@]}"; do
@@ -95,14 +98,14 @@ done
 
 for node in node1 node2; do
 	step "switch $node to 0.2.0, and upgrade it"
-	maintain "$node" evensong on "$node" "pcs cluster stop; apt purge evensong libevensong; $to_0_2_0; pcs cluster start"
+	switch_to_0_2_0 "$node"
 	upgrade=$(manual UPGRADING 'Upgrade a node')
 	# On node2, upgrade after purging corosync and while the daemons run. The installation must not restart them.
 	[ "$node" = node1 ] || upgrade='apt purge corosync corosync-notifyd; pids=$(pidof corosync pacemakerd)
 		'"$to_evensong"'; test "$(pidof corosync pacemakerd)" = "$pids"; pcs cluster stop; pcs cluster start'
 	maintain "$node" evensong on "$node" "$upgrade"
 	is_intact "$node"
-	on "$node" 'evensong status --json | grep "$(evensong --version | cut -d " " -f 2)"'
+	runs_this_build "$node"
 done
 
 step 'reboot an upgraded node, and go back from both'
@@ -114,8 +117,38 @@ maintain node1 corosync on node1 'pcs cluster stop
 is_back node1
 is_back node2
 
+step 'in maintenance mode, switch two nodes, and upgrade the one with the resource from 0.2.0'
+switch_to_0_2_0 node3
+on node1 'crm_resource --resource service --move --node node3; crm_resource --wait
+	crm_resource --resource service --clear; crm_resource --wait'
+eventually on node1 'crm_resource --resource service --locate | grep node3'
+# A stop deletes the resource's state file, so a restart changes its time, and a move changes its node.
+undisturbed=$(resource)
+[ "${undisturbed% *}" = node3 ]
+on node1 "$(manual UPGRADING 'Upgrade without moving resources')"
+for node in "${nodes[@]}"; do
+	daemon_pid=$(on "$node" 'pidof corosync')
+	on "$node" "$(manual UPGRADING 'Upgrade a node')"
+	all_online "$node"
+	runs "$node" evensong
+	on "$node" "test \"\$(pidof corosync)\" != $daemon_pid"
+	runs_this_build "$node"
+	eventually on "$node" 'crm_resource --resource service --locate | grep node3'
+	[ "$(resource)" = "$undisturbed" ]
+done
+is_intact node3
+on node1 "$(manual UPGRADING 'Upgrade without moving resources' 2)"
+all_online node1
+[ "$(resource)" = "$undisturbed" ]
+on node1 'crm_mon -1 >/run/status; grep "service.*Started node3" /run/status; fails grep Failed /run/status'
+# Pacemaker manages the resource again, so it moves it away from a node in standby.
+on node3 'pcs node standby node3 --wait; pcs node unstandby node3 --wait'
+eventually resource_runs_once
+moved=$(resource)
+[ "${moved% *}" != node3 ]
+
 step 'pcs cluster setup and kill on evensong'
-for node in "${nodes[@]}"; do on "$node" "pcs cluster stop --force; $to_evensong"; done
+for node in "${nodes[@]}"; do on "$node" 'pcs cluster stop --force'; done
 on node1 "$setup"
 all_online node1
 for node in "${nodes[@]}"; do runs "$node" evensong; done
