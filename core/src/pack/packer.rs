@@ -1,10 +1,11 @@
 //! Packs outgoing messages into frame payloads. Messages are *staged* in an unfinished payload, which is closed when it
 //! is full or the token arrives. The parent module describes the payload and its *pieces*.
 //!
-//! If all receivers run evensong, frames are *filled*: a fragment may share a frame with other messages. Otherwise a
-//! frame holds either complete messages or one fragment. The reason is that a corosync node that joins in the middle of
-//! a fragmented message discards frames until one ends at a message boundary. With filled frames, it would also lose
-//! the other messages in the discarded frames.
+//! If all receivers run evensong, frames are *filled*: a fragment may share a frame with other messages. Throughput
+//! then does not drop for messages that are slightly larger than a frame. On any other ring, a frame holds either
+//! complete messages or one fragment. The reason is that a corosync node that joins in the middle of a fragmented
+//! message discards frames until one ends at a message boundary. With filled frames, it would also lose the other
+//! messages in the discarded frames.
 
 use bytes::BytesMut;
 use evensong_proto::cursor::{Order, Writer};

@@ -1,5 +1,5 @@
-//! Defers the visit of an arriving token, which slows the ring down. A *visit* is the processing of the token at a node.
-//! There are three reasons:
+//! Defers the visit of an arriving token, which slows the ring down. A *visit* is the processing of the token at a
+//! node. There are three reasons:
 //!
 //! - *Pacing*: a member keeps missing a frame (the ring is *stalled*), and fast rotations would only waste CPU time.
 //! - *Throttling*: a local client cannot keep up with senders that ignore backpressure, such as corosync.

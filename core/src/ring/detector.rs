@@ -5,7 +5,7 @@
 //!
 //! Here a ring is *stalled* if the token rotates but retransmissions do not bring a member the frame that it misses.
 //! That member is *lagging*. The usual cause is a path that drops full-size packets. The token of a stalled ring is
-//! *paced* (slowed down by the `hold` module) to save CPU time.
+//! *paced* (slowed down by the `deferral` module) to save CPU time.
 
 use evensong_proto::ids::NodeId;
 

@@ -162,7 +162,8 @@ impl TokenHold {
         // cancel it. So every member except the holder adds one to its own count.
         let visits = self.seq_unchanged.saturating_add(u32::from(!is_holder));
         let idle_after = idle_after(is_holder, env);
-        // For the same reason, the holder waits until the visits of all others have been complete.
+        // For the same reason, the holder waits until the visits of all others have been complete. An earlier hold
+        // would also delay safe messages, and retransmission: one rotation can request only `RTR_MAX` frames.
         let is_known = !is_holder || self.aru_at_seq > IDLE_ROTATIONS_MIN;
         self.idle = visits > idle_after && view.operational && visit.complete && is_known;
         self.was_idle = self.seq_unchanged > 0 && visits >= idle_after;

@@ -1,8 +1,8 @@
 //! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers
 //! and rules of corosync 3.1. `docs/internals/PROTOCOL.md` lists the differences from both.
 //!
-//! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. A *visit* is one stay of the
-//! token at a node. `hold` explains when the token is held or resting, `deferral` when it is throttled, and
+//! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. A *visit* is one stay
+//! of the token at a node. `hold` explains when the token is held or resting, `deferral` when it is throttled, and
 //! `send_policy` explains light and heavy senders.
 //!
 //! Messages are opaque: values of type `M` on a ring of one, where they never leave the node, and bytes otherwise.

@@ -292,6 +292,9 @@ impl SendPolicy {
 
     /// The number of frames that a visit with this `backlog` may send, retransmissions included. It is 1 while the
     /// members probe the rotation time without load (see `congestion::path`).
+    ///
+    /// Unlike corosync's, the share ignores the token's `backlog`, because this node's short queue understates its
+    /// demand.
     pub fn allowance(&self, token: &Token, backlog: u32, view: View<'_>, env: &Env) -> u32 {
         if self.path.is_probing() && view.operational {
             return 1;

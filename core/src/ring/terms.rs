@@ -7,6 +7,8 @@
 use crate::config::{FailureConfig, Inherited, NodeConfig};
 use crate::time::Span;
 
+/// The longest tick. It follows no timeout, because the contract's fixed times (a return within 3 s, and a gap of at
+/// most 2 s beyond the failure timeout) apply to every timeout.
 const TICK_MAX: Span = Span::from_millis(200);
 /// `Terms::hold` is at least this long, or two ticks if that is less. With a shorter hold, an idle daemon would use
 /// more CPU time than corosync.

@@ -31,7 +31,7 @@ const EAGER_RETRIES: u32 = 4;
 /// What may delay the token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activity {
-    /// The ring is idle, so the representative may hold the token.
+    /// The ring is idle, so its holder may keep the token.
     Idle,
     /// The ring is neither idle nor loaded, so nothing should delay the token.
     Light,
@@ -140,8 +140,8 @@ impl TokenSender {
     /// Handles the expiry of the timer, and returns whether it has retransmitted the token. `pace` takes the successor,
     /// and the time from which a measurement counts: a whole rotation since then has shown the path's present speed.
     ///
-    /// A copy that leaves before the token can be back only lengthens the queues of a slow path. The round trip is often
-    /// measured after the timer was set, so it is checked here.
+    /// A copy that leaves before the token can be back only lengthens the queues of a slow path. The round trip is
+    /// often measured after the timer was set, so it is checked here.
     pub fn on_timer(
         &mut self,
         pace: impl FnOnce(NodeId, Instant) -> Pace,

@@ -10,6 +10,9 @@
  * buffer, and needs -i 0. -w limits the number of undelivered messages of a sender. A sender pauses for the time of -p
  * when it reaches that limit or gets CS_ERR_TRY_AGAIN.
  *
+ * With several nodes, warm up (-u) for at least 0.25 s. The ring otherwise takes the sender for a light one at first,
+ * and keeps its batches small.
+ *
  * Index 0 is the leader. It starts each size, prints the results, and finally tells the others to exit. Consecutive
  * runs need different group names, because a run would mistake the exits of the previous run's processes for failures
  * of its own members.

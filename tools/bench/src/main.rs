@@ -89,7 +89,7 @@ struct Cli {
     /// Up to five long runs of each test, with all cases: about three hours
     #[arg(long)]
     full: bool,
-    /// Measure the documented cases in about two hours, and update docs/performance and the pages generated from it
+    /// Measure the documented cases in about two hours, and update the published results and their pages
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
     /// Keep the other sections of the report in the output directory

@@ -2,7 +2,8 @@
 //!
 //! Each kind has a *ladder* of intensities. A run on one rung disturbs the last node, which should stay. It then cuts
 //! that node off until it is removed, and lets it return under the same disturbance. The search bisects the ladder, so
-//! it assumes that an engine which fails on a rung also fails above it.
+//! it assumes that an engine which fails on a rung also fails above it. A link that flaps in step with the pings can
+//! break that assumption, and make a result too low.
 
 use std::fmt;
 use std::time::Duration;

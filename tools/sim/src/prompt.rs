@@ -1,7 +1,7 @@
 //! Checks promptness: on an idle ring, a single message, join or leave must reach all nodes within a few token
 //! rotations.
 //!
-//! The representative of an idle ring holds the token, and releases it on a timer or on request. If a sender's request
+//! One member of an idle ring holds the token, and releases it on a timer or on request. If a sender's request
 //! is missing or lost, its message is still delivered, only late, which no other checker notices. The limit in
 //! [`World::time_for`] therefore includes neither the hold time nor the token timeout.
 

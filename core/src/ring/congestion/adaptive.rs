@@ -7,8 +7,9 @@
 //! as much as a long one.
 //!
 //! A transfer starts with the window that the last load has measured, but with no more bytes than corosync sends at
-//! once on the same transport. A link may have slowed down meanwhile, and should then suffer no more than with corosync.
-//! Before any load, the first visit is small enough for a link of 1 Mbit/s, and its rotation is the first measurement.
+//! once on the same transport. A link may have slowed down meanwhile, and should then suffer no more than with
+//! corosync. Before any load, the first visit is small enough for a link of 1 Mbit/s, and its rotation is the first
+//! measurement.
 //!
 //! In a *relayed* rotation, each member forwards frames to its successor (see `ring::relay`). The parent module defines
 //! long paths and light senders.
@@ -193,14 +194,14 @@ fn start(capacity: Option<u64>, bounds: &Bounds) -> u64 {
     capacity.unwrap_or(unmeasured).clamp(least_start(bounds), largest_start(bounds))
 }
 
-/// The smallest window that a transfer starts with: corosync's default, but capped, because with a very large `netmtu` a
-/// default visit could outlast the token timeout.
+/// The smallest window that a transfer starts with: corosync's default, but capped, because with a very large `netmtu`
+/// a default visit could outlast the token timeout.
 fn least_start(bounds: &Bounds) -> u64 {
     bounds.initial().min(LEAST_START_MAX)
 }
 
-/// The largest window that a transfer starts with. Where corosync's frames span many datagrams, it is corosync's default
-/// window of such frames.
+/// The largest window that a transfer starts with. Where corosync's frames span many datagrams, it is corosync's
+/// default window of such frames.
 fn largest_start(bounds: &Bounds) -> u64 {
     match bounds.corosync_frame > bounds.frame {
         true => u64::from(WINDOW_SIZE) * bounds.corosync_frame,

@@ -2,11 +2,11 @@
 //! token stays, and its numbers concern the scheduling of local clients, not the network.
 //!
 //! A *burst* is the messages that the local clients send before they wait for a delivery. The node learns its length,
-//! and *lingers* until that many messages are queued, so that they share their frames. A
-//! client that waits for the daemon's reply to each message, or that the daemon preempts, never has several messages
-//! queued, so its true burst length would stay unknown. Occasionally the node therefore *probes*: it keeps waiting
-//! until the client falls silent. Probes delay a client that awaits each delivery, so each probe that does not raise
-//! the estimate doubles the interval to the next, up to `PROBE_MAX`.
+//! and *lingers* until that many messages are queued, so that they share their frames. A client that waits for the
+//! daemon's reply to each message, or that the daemon preempts, never has several messages queued, so its true burst
+//! length would stay unknown. Occasionally the node therefore *probes*: it keeps waiting until the client falls silent.
+//! Probes delay a client that awaits each delivery, so each probe that does not raise the estimate doubles the interval
+//! to the next, up to `PROBE_MAX`.
 
 use crate::time::{Instant, Span};
 

@@ -8,7 +8,8 @@
 //! The host ring ignores a candidate's joins. Each of its members exchanges status frames with the candidate, and sets
 //! `flag::READY` once their two-way contact has lasted long enough (the *probation*). When all members have done so,
 //! the candidate is *accepted* and sends `flag::ACCEPTED` to the representative, which proposes the merged ring. A
-//! merge that does not form promptly is abandoned as a whole.
+//! merge that does not form promptly is abandoned as a whole, and tried again. The times of these steps follow the
+//! round trip and not the timeouts, because together they must fit into the 3 s that the contract allows for a return.
 //!
 //! A ring that is about to lose its quorum skips the probation: in the same membership change, it admits the candidates
 //! that reach its remaining members.

@@ -43,7 +43,8 @@ const RECENTLY: Span = Span::from_millis(2000);
 const SAME_AGE: Span = Span::from_millis(3000);
 /// After a pause, a busy machine reads the queued frames at least this many times as fast as they arrived.
 const READING_SPEEDUP: u64 = 16;
-/// The most time that is granted for reading those frames.
+/// The most time that is granted for reading those frames. It is fixed, because the node may have a stale quorum
+/// meanwhile.
 const READING_MAX: Span = Span::from_millis(1000);
 
 /// The members to ask for their status.

@@ -1,5 +1,5 @@
-//! Checks flow control (`docs/concepts/FLOW-CONTROL.md`) from the view of the [workload](crate::workload) programs: senders make
-//! progress, backlogs stay bounded, and no reader is disconnected without cause.
+//! Checks flow control (`docs/concepts/FLOW-CONTROL.md`) from the view of the [workload](crate::workload) programs:
+//! senders make progress, backlogs stay bounded, and no reader is disconnected without cause.
 //!
 //! A reader's *backlog* is its unread messages in the daemon. Above the soft limit, its node announces a *hold*, which
 //! blocks the group's heavy senders on all nodes. A *light* sender stays within a small allowance and is not blocked.

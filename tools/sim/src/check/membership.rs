@@ -1,4 +1,5 @@
-//! The parts of the membership contract (`docs/internals/CONTRACT.md`) that are checked during the runs with random faults:
+//! The parts of the membership contract (`docs/internals/CONTRACT.md`) that are checked during the runs with random
+//! faults:
 //!
 //! - Minority first: a minority loses quorum before the majority installs a ring without it.
 //! - No early removal: a fault that is shorter than the timeouts removes no node.

@@ -29,7 +29,7 @@
 //! | Quorum: no two disjoint memberships are quorate; all members of a ring agree | votequorum(5) of corosync | [`quorum`] |
 //! | Promptness: on an idle ring, a message, join or leave reaches all nodes within a few token rotations, independently of the timeouts and even if one frame is lost | Totem 4 | `prompt` |
 //! | Flow control: load alone changes no membership; no sender starves; no disconnect below the limits; backlogs are bounded; backpressure ends when its slow reader is gone | `docs/concepts/FLOW-CONTROL.md` | [`flow`] |
-//! | Links: a failure that leaves a working link changes no membership; link state and path MTU converge | `docs/internals/PROTOCOL.md` | [`links`] |
+//! | Links: a failure that leaves a working link changes no membership; link state and path MTU converge | `docs/concepts/KNET.md` | [`links`] |
 //! | Fast membership: the minority loses quorum first; a short fault removes nobody; one bad node neither separates the others nor stalls them for long | `docs/internals/CONTRACT.md` | [`membership`] |
 //! | SA Forum services: equal replicas, lock exclusion, order and single delivery of events and messages | `docs/programming/SAF.md` | [`crate::saf`] |
 //! | Liveness: after the faults end, all running nodes form one ring, deliver all messages and agree on the group members | Totem 4 | [`settle`] |

@@ -3,9 +3,9 @@
 //! A client on each node receives every quorum notification, here called a *verdict*. The members of a ring must agree,
 //! whatever the votequorum options are. With a fixed majority (no `two_node`, `last_man_standing` or tie-breaker), any
 //! two rings that were ever quorate must share a member. With other options, no two may be quorate at once, except
-//! under the conditions in `docs/concepts/QUORUM.md` (see `splits`). A quorum device moves its vote between rings, so a ring
-//! that had its vote need not share a member with other quorate rings. In a run with a device, each quorate ring must
-//! have had enough votes at the time.
+//! under the conditions in `docs/concepts/QUORUM.md` (see `splits`). A quorum device moves its vote between rings, so a
+//! ring that had its vote need not share a member with other quorate rings. In a run with a device, each quorate ring
+//! must have had enough votes at the time.
 
 mod splits;
 

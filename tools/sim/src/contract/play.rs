@@ -1,5 +1,5 @@
-//! Plays one scenario of the membership contract (`docs/internals/CONTRACT.md`) in a simulated cluster, and returns the events
-//! that its clients received.
+//! Plays one scenario of the membership contract (`docs/internals/CONTRACT.md`) in a simulated cluster, and returns the
+//! events that its clients received.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::Duration;

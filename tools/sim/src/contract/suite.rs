@@ -1,4 +1,5 @@
-//! The `contract` commands, which play sets of scenarios against the membership contract (`docs/internals/CONTRACT.md`).
+//! The `contract` commands, which play sets of scenarios against the membership contract
+//! (`docs/internals/CONTRACT.md`).
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};

@@ -3,6 +3,11 @@
 //! A datagram first passes through the [`Fabric`], where individual links can fail, and then through the
 //! [network](crate::network), whose faults and bandwidth apply to all links of a host. Nothing is really encrypted: a
 //! key is modelled by its overhead and an id.
+//!
+//! The model omits corosync's own key rotation, compression and send workers. It also omits the daemon's buffer for
+//! packets that it cannot accept until its own reload has finished, such as those under a new key. It does not replay
+//! fragments from before a restart, because knet's format cannot tell them from new ones. Invalid and spoofed packets
+//! are left to `core/tests/knet.rs` and the fuzz target `knet_packet`.
 
 mod blame;
 mod datagram;

@@ -1,5 +1,8 @@
 //! The workload: cpg and evs clients ("programs") with a set send rate, message size and reading speed. They are served
 //! as the real daemon serves its clients, so they exercise flow control.
+//!
+//! The model omits segmentation offload, messages that the library fragments, calls that are queued behind blocked
+//! messages, and the memory limit over all clients.
 
 mod draw;
 mod program;

@@ -135,8 +135,9 @@ pub type Conflicts = BTreeSet<(NodeId, NodeId)>;
 
 /// The parties that lose at once, each with its opponent: nodes that are only being admitted (guests), and members that
 /// this node also finds silent or stalling. With equal evidence, neither loses at once. A guest and a silent member are
-/// equal, because the member's own timeout may be about to expire, and the ring may then need the guest. A conflict with a stalling node arises because the
-/// members charge its stalls slightly differently, so that one of them rejects it before the others do.
+/// equal, because the member's own timeout may be about to expire, and the ring may then need the guest. A conflict
+/// with a stalling node arises because the members charge its stalls slightly differently, so that one of them rejects
+/// it before the others do.
 pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
     let evidence = |node: &NodeId| (records[node].is_guest || records[node].is_silent, records[node].is_convicted);
     let both_ways = pairs.iter().flat_map(|&(by, node)| [(node, by), (by, node)]);

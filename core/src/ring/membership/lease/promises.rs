@@ -287,7 +287,8 @@ impl Promises {
         }
         let owed = made.max(candidate).max(self.inherited_until(members, rule)).since(now);
         // The members' promises to one lost node end at nearly the same time. Withholding quorum for the small
-        // difference would cost the other ring its quorum, so the merge waits instead.
+        // difference would cost the other ring its quorum, so the merge waits instead. That wait must fit into the 3 s
+        // that the contract allows for a return.
         if is_merge && owed > Span::ZERO && owed <= RECORD_AHEAD * 4 {
             return Err(now + owed);
         }

@@ -17,7 +17,7 @@ use crate::time::{Instant, Span};
 use crate::wire::token::Token;
 
 /// A rotation that takes longer than this is late. A node marks the token if its last productive visit is longer ago
-/// than this.
+/// than this. The time is fixed, because it must fit into the 2 s by which a gap may exceed the failure timeout.
 const PROMPT: Span = Span::from_millis(1000);
 
 #[derive(Clone, Copy, Debug)]

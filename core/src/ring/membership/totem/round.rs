@@ -64,7 +64,8 @@ impl Round {
         &mut self.own
     }
 
-    /// Starts or restarts the gather. Earlier joins of other nodes no longer count as agreement.
+    /// Starts or restarts the gather. Earlier joins of other nodes no longer count as agreement: a node whose lists
+    /// have changed would drop the commit token, which costs a token timeout.
     pub fn begin(&mut self, env: &Env) {
         (self.began, self.awaits_commit, self.permitted) = (env.now, false, None);
         self.others.clear();

@@ -153,6 +153,7 @@ impl Membership {
             State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
             _ if join.failed.contains(&me) => false,
             _ if self.members.contains(&join.from) => is_current,
+            // The leave message of a node outside the ring would only make the same ring form again.
             _ => !join.withdraws() && !self.is_settling(call),
         };
         if !is_accepted {
@@ -161,6 +162,8 @@ impl Membership {
         let lists = Lists::new(&join.proc, &join.failed);
         let was_running = self.state == State::Gather && !self.round.is_closed();
         let news = self.round.open(&self.members, me).merge(join.from, &lists, me, &self.members);
+        // Only a list that grows restarts the consensus timeout. Two nodes from different rings, with different failed
+        // lists, would otherwise restart each other's timeout without end.
         let restarts = !was_running || news == News::Growth;
         if restarts || news == News::Disagreement && !limits_restarts {
             self.shift_to_gather(call);
@@ -201,7 +204,7 @@ impl Membership {
         self.on_foreign_node(from, mark.is_none() && may_open, call)
     }
 
-    /// Whether a member's frame was in flight when this ring formed.
+    /// Whether a member's frame was in flight when this ring formed. Such a frame sends corosync back into gather.
     fn is_stale(&self, from: NodeId, ring: RingId, env: &Env) -> bool {
         self.members.contains(&from) && ring.seq < self.ring.seq && env.rules.on(Mutation::CalmGather)
     }
