@@ -1,4 +1,4 @@
-//! The frames of fast membership, evensong's extension of Totem. `docs/internals/PROTOCOL.md` has their layout.
+//! The frames of fast membership, evensong's extension of Totem. `docs/reference/FORMATS.md` has their layout.
 //!
 //! Nodes exchange *status* frames to prove two-way contact, to check a node before it is admitted, and to make
 //! *promises*: "for this long, I will not be quorate in a ring without you". A *sentinel* is a companion process that

@@ -7,7 +7,7 @@
 //! the same scenario.
 //!
 //! This crate does not depend on the core, so that the checks cannot take their limits from the implementation.
-//! `docs/internals/CONTRACT.md` describes the contract and the format of scenario files.
+//! `docs/internals/CONTRACT.md` describes the contract, and `docs/reference/SCENARIOS.md` the format of scenario files.
 //!
 //! Terms used throughout the crate:
 //!

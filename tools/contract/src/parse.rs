@@ -1,4 +1,4 @@
-//! The parser for scenario files. `docs/internals/CONTRACT.md` describes their format.
+//! The parser for scenario files. `docs/reference/SCENARIOS.md` describes their format.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -312,5 +312,5 @@ fn timeout(word: &str) -> Result<Duration, String> {
 }
 
 fn unknown(what: &str, words: &[&str]) -> String {
-    format!("unknown {what} {:?}; docs/internals/CONTRACT.md lists them under \"Scenarios\"", words.join(" "))
+    format!("unknown {what} {:?}; docs/reference/SCENARIOS.md lists them", words.join(" "))
 }
