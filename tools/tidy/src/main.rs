@@ -1,10 +1,11 @@
 //! Checks on the tree itself: every source file starts with a comment on its purpose. No file contains trailing blanks,
 //! a path from a developer's machine, or a marker of unfinished work without an issue number. `crates` and `modules`
-//! enforce the architecture's layers, and `wording` the vocabulary.
+//! enforce the architecture's layers, and `wording` the vocabulary. `links` checks that references to pages resolve.
 //!
 //! Runs as a test of its own package and as a command (`cargo run -p evensong-tidy`).
 
 mod crates;
+mod links;
 mod modules;
 mod references;
 mod wording;
@@ -39,12 +40,21 @@ fn root() -> PathBuf {
 /// Every problem in the tree, as `file:line: what`.
 fn tree(root: &Path) -> Vec<String> {
     let mut problems = crates::check(root);
+    let mut targets = links::Targets::default();
+    let mut texts = Vec::new();
     for name in names(root) {
-        // Skip a file that is not text, or whose removal is not yet committed.
-        let Ok(text) = fs::read_to_string(root.join(&name)) else { continue };
-        problems.extend(file(&name, &text));
-        problems.extend(modules::check(&name, &text));
-        problems.extend(wording::check(&name, &text));
+        // Skip a file whose removal is not yet committed.
+        let Ok(bytes) = fs::read(root.join(&name)) else { continue };
+        // A file that is not text is only a target of links.
+        let text = String::from_utf8(bytes).ok();
+        targets.add(&name, text.as_deref().unwrap_or_default());
+        texts.extend(text.map(|text| (name, text)));
+    }
+    for (name, text) in &texts {
+        problems.extend(file(name, text));
+        problems.extend(modules::check(name, text));
+        problems.extend(wording::check(name, text));
+        problems.extend(targets.check(name, text));
     }
     problems
 }
