@@ -3,7 +3,8 @@
  * that it observes. The output depends only on the seed: the players take turns, and a barrier follows each call that
  * has a delayed effect.
  *
- * A comment that begins with "QUIRKS.md" marks each place where the player avoids a documented difference.
+ * A comment that begins with "QUIRKS.md" marks each place where the player avoids a difference that
+ * docs/reference/QUIRKS.md documents.
  */
 #ifndef PLAYER_H
 #define PLAYER_H

@@ -1,6 +1,6 @@
 //! An exhaustive breadth-first search over the states of the real votequorum service. It checks that the members of a
-//! ring agree on quorum, and that two rings are quorate only under a documented exception. docs/concepts/QUORUM.md
-//! describes the model and its limits.
+//! ring agree on quorum, and that two rings are quorate only under a documented exception.
+//! docs/internals/TESTING.md#the-quorum-search describes the model and its limits.
 //!
 //! A step, such as forming a ring, changes only a subset of the nodes, and the others stay in their old ring. The sides
 //! of a partition thus move in separate steps, and the search covers every order of those steps. A step's result
