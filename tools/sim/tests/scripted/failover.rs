@@ -218,8 +218,8 @@ fn with_a_budget_a_large_ring_removes_a_node_that_flaps() {
     assert_eq!(scenario.members(0).len(), LARGE.nodes - 1);
 }
 
-/// The outages are the longest silences that `docs/concepts/FAILOVER.md` says never remove a node: 0.65 s with a
-/// failure timeout of 1 s, and otherwise (0.99 × timeout) - 1 s.
+/// The outages are the longest silences that `docs/reference/LIMITS.md` says never remove a node: 0.65 s with a failure
+/// timeout of 1 s, and otherwise (0.99 × timeout) - 1 s.
 #[test]
 fn a_large_ring_survives_the_longest_documented_outage() {
     let hosts = Vec::from_iter(0..LARGE.nodes);
