@@ -18,9 +18,9 @@ const NAMED_MAX: usize = 4 * NODES_MAX;
 /// Most characters of each text in a summary.
 const TEXT_MAX: usize = 300;
 
-/// The kinds of evidence and of problems. The names are a stable interface; docs/operating/TROUBLESHOOTING.md explains them. The
-/// order of the variants matters: of several faults on one link between two members, the diagnosis reports the one
-/// that is declared first.
+/// The kinds of evidence and of problems. The names are a stable interface; docs/operating/TROUBLESHOOTING.md
+/// explains them. The order of the variants matters: of several faults on one link between two members, the diagnosis
+/// reports the one that is declared first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the manual describes each")]

@@ -1,8 +1,8 @@
 //! Passes a daemon's outstanding promises on to the next daemon on this host.
 //!
 //! A *promise* is a time-limited guarantee to another node that this node will not be quorate in a ring without it
-//! (`docs/internals/PROTOCOL.md`, "The safety rule"). Promises stay binding across a restart of the daemon, and end with a
-//! reboot.
+//! (`docs/internals/PROTOCOL.md`, "The safety rule"). Promises stay binding across a restart of the daemon, and end
+//! with a reboot.
 //!
 //! A file in the run directory names the holders and their times. The daemon updates it before it makes a promise, so
 //! the file is also right after a crash. No file means a boot. An empty or damaged file means that any node may hold a

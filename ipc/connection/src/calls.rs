@@ -10,6 +10,7 @@ use crate::mutex::CheckedMutex;
 use crate::requests::{Request, RequestQueue, LIVENESS_INTERVAL};
 
 /// How many times a call checks for its reply before it sleeps.
+/// A running daemon answers sooner than a sleep and a wake-up would take.
 const REPLY_SPINS: u32 = 400;
 
 /// Serializes the calls of a connection.

@@ -19,6 +19,7 @@ use crate::sys;
 use crate::zero_copy::Allocator;
 
 /// While events keep arriving, freed space is published in steps of this many bytes.
+/// Publishing after each event would write to a cache line that the daemon reads.
 const PUBLISH_STEP: u32 = 32 * 1024;
 
 pub struct EventQueue {

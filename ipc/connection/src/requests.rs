@@ -12,6 +12,7 @@ use crate::mutex::CheckedMutex;
 use crate::sys;
 
 /// Longest wait for free space before `CS_ERR_TRY_AGAIN`.
+/// A client that retried at once would compete for the CPU with the daemon and the readers that free the space.
 const SPACE_TIMEOUT: Duration = Duration::from_micros(400);
 /// How often a sender checks that the daemon is alive.
 pub const LIVENESS_INTERVAL: Duration = Duration::from_millis(100);

@@ -10,6 +10,7 @@ use evensong_shm::{futex_wait, futex_wake, signal};
 use crate::channel::Channel;
 
 /// Longest wait for free units before a message goes through the request ring buffer.
+/// The wait is cheaper than the second copy that such a message needs.
 const FREE_TIMEOUT: Duration = Duration::from_micros(400);
 
 #[derive(Default)]

@@ -1,7 +1,7 @@
 //! Saves and loads benchmark reports, and generates the documentation's tables and plots from the published report.
 //!
 //! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is `machine`, `tables`,
-//! the name of a table in [`summary`], or the key of a section, which inserts its plot.
+//! the name of a table in [`summary`], or else the key of a section, which inserts its plot.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -93,6 +93,9 @@ fn fill(page: &str, report: &Report) -> Result<String, String> {
 }
 
 fn block(name: &str, report: &Report) -> Result<String, String> {
+    if let Some(table) = summary::markdown(name, report) {
+        return Ok(table);
+    }
     match (name, Section::all().find(|section| section.key() == name)) {
         ("machine", _) => Ok(table::machine(report)),
         ("tables", _) => Ok(table::markdown(report)),
@@ -100,7 +103,7 @@ fn block(name: &str, report: &Report) -> Result<String, String> {
             Some(_) => format!("![{}](../reference/performance/{name}.svg)", section.spec().title),
             None => "Not measured in this result set.".to_owned(),
         }),
-        (_, None) => summary::markdown(name, report).ok_or_else(|| format!("there is no block {name}")),
+        (_, None) => Err(format!("there is no block {name}")),
     }
 }
 

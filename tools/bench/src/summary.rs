@@ -1,7 +1,7 @@
 //! The short tables: a selection of the results for the README, PERFORMANCE.md and the end of a run.
 
 use crate::report::{Report, Row};
-use crate::table::{label, short, value};
+use crate::table::{label, limit, short, value, LIMIT};
 
 /// One line of a table: its title, the key of a section, and the name of a row in that section.
 type Line = (&'static str, &'static str, &'static str);
@@ -47,6 +47,49 @@ const USUAL: &[Line] = &[
         "setups",
         "three nodes, encrypted knet at 1 Gbit/s, 40000 B: share of the link",
     ),
+];
+
+/// The README's figures, all for the usual deployment. The rows with a one-way delay have links of 1 Gbit/s.
+const README: &[Line] = &[
+    FAILOVER[0],
+    FAILOVER[1],
+    ("A flood of 1400 B messages, no delay", "setups", "three nodes, encrypted knet with GRO, 1400 B"),
+    ("A writer that awaits each message, 0.25 ms delay", "everyday", "3 nodes, 0.25 ms: serial writer"),
+    ("1 MB reaches all nodes, 0.25 ms delay", "everyday", "3 nodes, 0.25 ms: 1 MB after a pause"),
+    ("A request and its answer, 1 ms delay", "everyday", "3 nodes, 1 ms: request and answer after idling"),
+];
+
+/// The time at the end of a title is the one-way delay.
+const EVERYDAY: &[Line] = &[
+    ("128 kB after a pause reach 3 nodes, 0.25 ms", "everyday", "3 nodes, 0.25 ms: 128 kB after a pause"),
+    ("The same, 1 MB", "everyday", "3 nodes, 0.25 ms: 1 MB after a pause"),
+    ("The first 500 kB on a new ring, 8 nodes, 1 ms", "everyday", "8 nodes, 1 ms: first 500 kB on a new ring"),
+    ("32 MB sent as pmxcfs does, 3 nodes, 0.25 ms", "everyday", "3 nodes, 0.25 ms: 32 MB with pmxcfs's backoff"),
+    ("A flood beside another node's 50 msg/s, 3 nodes, 0.25 ms", "everyday", "3 nodes, 0.25 ms: flood beside 50 msg/s"),
+    (
+        "The p99 latency of those 50 msg/s",
+        "everyday",
+        "3 nodes, 0.25 ms: flood beside 50 msg/s, p99 of the light sender",
+    ),
+    ("A flood, 3 nodes, 5 ms", "everyday", "3 nodes, 5 ms: flood"),
+    ("A flood with 1 % loss, 3 nodes, 1 ms", "everyday", "3 nodes, 1 ms: flood with 1 % loss"),
+    ("evsbench's pattern at 2001 B, 3 nodes, 1 ms", "everyday", "3 nodes, 1 ms: evsbench's pattern, 2001 B"),
+    ("The same at 3001 B", "everyday", "3 nodes, 1 ms: evsbench's pattern, 3001 B"),
+    ("The same at its worst size, 4 nodes, 0.25 ms", "everyday", "4 nodes, 0.25 ms: evsbench's pattern, worst size"),
+    ("The same at its worst size, 4 nodes, 1 ms", "everyday", "4 nodes, 1 ms: evsbench's pattern, worst size"),
+    ("A serial writer, 3 nodes, 0.25 ms", "everyday", "3 nodes, 0.25 ms: serial writer"),
+    ("The same, 8 nodes, 0.25 ms", "everyday", "8 nodes, 0.25 ms: serial writer"),
+    ("The same, 8 nodes, 1 ms", "everyday", "8 nodes, 1 ms: serial writer"),
+    ("Such a writer on each of 8 nodes, 1 ms", "everyday", "8 nodes, 1 ms: a writer on every node"),
+    ("Ping-pong between two of 3 nodes, 0.25 ms", "everyday", "3 nodes, 0.25 ms: ping-pong"),
+    ("Request and answer after idling, 3 nodes, 1 ms", "everyday", "3 nodes, 1 ms: request and answer after idling"),
+    ("The same, 16 nodes", "everyday", "16 nodes, 1 ms: request and answer after idling"),
+    ("A message reaches 3 nodes at 10 msg/s, 1 ms", "everyday", "3 nodes, 1 ms: light sender at 10 msg/s"),
+    ("The same at 100 msg/s", "everyday", "3 nodes, 1 ms: light sender at 100 msg/s"),
+    ("The same at 50 msg/s, beside a serial writer", "everyday", "3 nodes, 1 ms: light sender beside a serial writer"),
+    ("Round trip of a safe message, 3 nodes, 1 ms", "everyday", "3 nodes, 1 ms: safe message"),
+    ("Cost of a message at 10 msg/s, 3 nodes, no delay", "everyday", "3 nodes, 0 ms: packets per message at 10 msg/s"),
+    ("The same at 100 msg/s", "everyday", "3 nodes, 0 ms: packets per message at 100 msg/s"),
 ];
 
 const CPU: &[Line] = &[
@@ -109,24 +152,16 @@ const CLASSIC: &[Line] = &[
     ("Chat, 10 rooms", "chat", "10 rooms, 300 messages, boost 0, beside TCP"),
 ];
 
-/// The chat benchmark's rate with a *boost* of 2, compared with its rate without a boost. The boost is the amount by
-/// which the nice value of the send threads is lowered.
-const CHAT: &[Line] = &[
-    ("10 rooms", "chat", "10 rooms, 300 messages, boost 2 beside 0"),
-    ("20 rooms", "chat", "20 rooms, 300 messages, boost 2 beside 0"),
-    ("30 rooms", "chat", "30 rooms, 300 messages, boost 2 beside 0"),
-];
-
 /// The name of each table in the documentation, and its groups of lines.
 const TABLES: [(&str, &[&[Line]]); 8] = [
+    ("readme", &[README]),
     ("headline", &[FAILOVER, FAILOVER_16, USUAL, EXTREMES]),
+    ("everyday", &[EVERYDAY]),
     ("cpu", &[CPU]),
     ("large", &[LARGE]),
     ("rust", &[RUST]),
     ("noise", &[NOISE]),
     ("limits", &[LIMITS]),
-    ("classic", &[CLASSIC]),
-    ("boost", &[CHAT]),
 ];
 
 fn rows<'a>(report: &'a Report, groups: &'a [&[Line]]) -> impl Iterator<Item = (&'static str, Option<&'a Row>)> {
@@ -144,13 +179,16 @@ fn cells(title: &str, row: &Row) -> [String; 4] {
     [title.to_owned(), value(&row.ours, &row.unit), reference, ratio.unwrap_or_default()]
 }
 
-/// A table of the documentation, if one has this name.
+/// A table of the documentation, if one has this name. It shows the network's limit if all its rows have one.
 pub fn markdown(name: &str, report: &Report) -> Option<String> {
     let (_, groups) = TABLES.iter().find(|(known, _)| *known == name)?;
     let rows = Vec::from_iter(rows(report, groups).filter_map(|(title, row)| Some((title, row?))));
     let reference = if rows.iter().all(|(_, row)| row.reference_name == "corosync") { "corosync" } else { "reference" };
-    let lines = rows.iter().map(|(title, row)| format!("| {} |\n", cells(title, row).join(" | ")));
-    Some(format!("| | evensong | {reference} | ratio |\n|---|---|---|---|\n{}", String::from_iter(lines)))
+    let has_limits = !rows.is_empty() && rows.iter().all(|(_, row)| row.limit.is_some());
+    let last = |cell: &str| if has_limits { format!(" {cell} |") } else { String::new() };
+    let lines = rows.iter().map(|(title, row)| format!("| {} |{}\n", cells(title, row).join(" | "), last(&limit(row))));
+    let rule = "---|".repeat(4 + usize::from(has_limits));
+    Some(format!("| | evensong | {reference} | ratio |{}\n|{rule}\n{}", last(LIMIT), String::from_iter(lines)))
 }
 
 /// The table that ends a run.
@@ -167,6 +205,14 @@ pub fn screen(report: &Report) -> String {
 mod tests {
     use super::*;
     use crate::output::{load, JSON, PUBLISHED};
+
+    #[test]
+    fn only_a_table_whose_rows_all_have_a_limit_shows_it() {
+        let row = |(_, section, name): Line, limit| Row { limit, ..Row::new(section, name, "ms", "corosync") };
+        let report = Report { rows: vec![row(EVERYDAY[0], Some(2.0)), row(USUAL[0], None)], ..Report::default() };
+        let shows_limit = |name| markdown(name, &report).is_some_and(|table| table.ends_with("| 2.00 ms |\n"));
+        assert_eq!(["everyday", "headline"].map(shows_limit), [true, false]);
+    }
 
     #[test]
     fn every_chosen_row_is_published_and_the_summary_fits_a_screen() {

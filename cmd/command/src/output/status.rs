@@ -239,7 +239,7 @@ pub struct Rates {
 pub struct Problem {
     /// Its impact.
     pub severity: Severity,
-    /// Its cause, such as `wrong_key`. TROUBLESHOOTING.md lists the kinds; later releases may add some.
+    /// Its cause, such as `wrong_key`. operating/TROUBLESHOOTING.md lists the kinds; later releases may add some.
     pub kind: String,
     /// IDs of the nodes to investigate; empty if the problem points to no particular node.
     pub nodes: Vec<u32>,
