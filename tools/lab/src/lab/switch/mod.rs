@@ -124,7 +124,6 @@ impl<'a, R: FnMut(Packet, Instant) -> Option<Passage>> Forwarder<'a, R> {
                     let frames = std::iter::from_fn(|| from.socket.receive(&mut buffer)).take(READS_PER_POLL);
                     received.extend(frames.map(|frame| (from, frame)));
                 }
-                received.sort_by_key(|(_, frame)| frame.sent);
                 // The kernel's timestamps are wall-clock times. If the thread is interrupted between these two
                 // readings, a frame seems to have been sent later, and never earlier.
                 let (wall, now) = (SystemTime::now(), Instant::now());

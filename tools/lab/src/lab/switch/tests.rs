@@ -46,6 +46,8 @@ fn for_datagrams(
 #[test]
 fn a_constant_delay_keeps_the_order() {
     let Some(lab) = Lab::new(2) else { return };
+    // The kernel lets new datagrams overtake those that have waited for ARP.
+    lab.pin_neighbours();
     let _switch = lab.insert_switch(for_datagrams(|_| Some(Passage { delay: DELAY, ..Passage::default() })));
     let (sender, receiver, start) = (socket(&lab, 1), socket(&lab, 2), Instant::now());
     (0..40).for_each(|mark| send(&sender, 2, 0, mark));
