@@ -26,7 +26,8 @@ const CORE: &[&str] = &[
 const RING: &[&str] = &[
     "mutation number terms timer queue frame_size rate_limit congestion",
     "env relay",
-    "notices outbox detector deferral hold token_sender",
+    "notices",
+    "outbox detector deferral hold token_sender",
     "ordering",
     "send_policy membership",
     "tests",
