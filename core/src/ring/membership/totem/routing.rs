@@ -220,7 +220,8 @@ impl Membership {
         if !is_gathering && (!self.is_operational() || self.is_settling(call)) {
             return None;
         }
-        (self.round.open(&self.members, call.env.me).add(&[node]) || !is_gathering).then(|| self.enter_gather(call))
+        let was_running = is_gathering && !self.round.is_closed();
+        (self.round.open(&self.members, call.env.me).add(&[node]) || !was_running).then(|| self.enter_gather(call))
     }
 
     pub(in crate::ring) fn send_merge_detect(&mut self, call: &mut Call<'_>) {
