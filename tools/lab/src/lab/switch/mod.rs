@@ -6,8 +6,6 @@
 
 mod priority;
 mod socket;
-#[cfg(test)]
-mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::os::fd::AsFd;
@@ -71,6 +69,11 @@ impl Switch {
                 .run(&theirs);
         });
         Switch { shared, thread }
+    }
+
+    /// Whether this kernel lets a switch pass GSO batches whole.
+    pub fn passes_batches() -> bool {
+        passes_batches()
     }
 
     /// The number of packets that the nodes have sent so far. Each packet of a GSO batch counts.

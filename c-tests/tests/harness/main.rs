@@ -1,6 +1,8 @@
 //! Tests of the test harness: it starts and stops daemons, leaves nothing behind, reports skipped tests, and repeats
 //! timed tests only after a stall of the host.
 
+mod switch;
+
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::Path;
 use std::time::Duration;

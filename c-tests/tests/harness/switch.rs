@@ -4,10 +4,9 @@ use std::net::UdpSocket;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use c_tests::lab::{link_address, Config, Lab, Switch};
 use evensong_contract::{Packet, Passage};
 use nix::sys::socket::{setsockopt, sockopt};
-
-use crate::lab::{link_address, Config, Lab};
 
 const PORT: u16 = 7000;
 /// The Ethernet, IPv4 and UDP headers.
@@ -112,7 +111,7 @@ fn a_gso_batch_has_the_size_of_its_packets_and_is_split_only_without_gso() {
         Vec::from_iter(routed.try_iter())
     };
     let packet = SIZE as u32 + HEADERS;
-    assert_eq!(sizes(), if super::passes_batches() { vec![20 * packet] } else { vec![packet; 20] });
+    assert_eq!(sizes(), if Switch::passes_batches() { vec![20 * packet] } else { vec![packet; 20] });
     lab.disable_gso();
     assert_eq!(sizes(), [packet; 20]);
     assert!(switch.packets() >= 40);
