@@ -145,7 +145,7 @@ mod tests {
             "#[cfg(test)] mod tests; use crate::node;",
             "struct S { #[cfg(test)] a: u8, b: crate::node::Node }",
         ] {
-            rejects("core/src/ring/token.rs", source, "`ring` must not import `node`");
+            rejects("core/src/knet/link.rs", source, "`knet` must not import `node`");
         }
         rejects("core/src/ring/mod.rs", "use super::sync;", "`sync`");
         rejects("core/src/sync.rs", "use crate::*;", "`*`");
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn downward_imports_comments_and_tests_are_accepted() {
-        accepts("core/src/ring/token.rs", "pub(crate) use crate::{wire::node, ring}; use super::node;");
+        accepts("core/src/knet/link.rs", "pub(crate) use crate::{wire::node, knet}; use super::node;");
         accepts("core/src/output.rs", "use crate::frames; // crate::node\nconst A: &str = \"crate::node\";");
         accepts("core/src/time.rs", "#[cfg(test)] fn f<A, B>() { crate::node::f() }");
     }
