@@ -11,23 +11,25 @@
 //! representative holds the token after `seqno_unchanged_const` rotations, as in corosync, and no rest exceeds one hop.
 
 mod burst;
+mod cancels;
+mod idleness;
 mod pauses;
 mod rest;
 mod senders;
 
-use bytes::Bytes;
 use evensong_proto::ids::{NodeId, RingId};
 
 use self::burst::Burst;
+use self::cancels::Cancels;
+use self::idleness::Idleness;
 use self::rest::{Cue, Rest};
 use self::senders::Senders;
 use super::congestion::delay_target;
-use super::env::{send, Env, Outputs, View, ALL, IDLE_ROTATIONS_MIN};
+use super::env::{Env, Outputs, View};
 use super::mutation::Mutation;
 use super::timer::Timer;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
-use crate::wire::frame;
 use crate::wire::token::Token;
 
 /// The outcome of a visit.
@@ -64,37 +66,20 @@ pub struct TokenHold {
     /// The holder that the token named at the latest visit, if that is a member.
     named_holder: Option<NodeId>,
     senders: Senders,
-    /// The highest sequence number seen in the token.
-    seq: Seq,
-    /// Whether other members have sent frames in the rotation before the latest visit.
-    others_sent: bool,
-    /// The *idle count*: the visits since `seq` last grew.
-    seq_unchanged: u32,
-    /// How often in a row the token has left this node with its aru at its sequence number.
-    aru_at_seq: u32,
-    /// Whether the ring is idle, so that the token may be held.
-    idle: bool,
-    /// True if the ring was idle or nearly idle at the last visit. A hold cancel does not clear this.
-    was_idle: bool,
-    /// When this node has cancelled a hold since its last visit or, as the holder on a large ring, has received a
-    /// cancel.
-    requested: Option<Instant>,
-    /// The member to which this node has sent a hold cancel since its last visit, or `ALL`.
-    asked: Option<NodeId>,
-    /// Whether another member has sent a hold cancel since the token last left this node.
-    wanted: bool,
+    idleness: Idleness,
+    cancels: Cancels,
 }
 
 /// Where the token waits.
 impl TokenHold {
     /// Drops the token and forgets the ring.
     pub fn reset(&mut self, env: &Env) {
-        *self = TokenHold { seq: env.rules.start(), ..TokenHold::default() };
+        *self = TokenHold { idleness: Idleness::new(env.rules.start()), ..TokenHold::default() };
     }
 
     /// Restarts the idle count, so that the rotations of recovery do not make the new ring idle.
     pub fn on_install(&mut self) {
-        self.seq_unchanged = 0;
+        self.idleness.restart_count();
     }
 
     pub fn reconfigure(&mut self, env: &Env) {
@@ -103,25 +88,23 @@ impl TokenHold {
 
     /// Counts a duplicate token towards an idle ring. Only the simulator's model of corosync does so.
     pub fn on_duplicate(&mut self, seq: Seq, env: &Env) {
-        if !env.rules.on(Mutation::IdleCount) && seq == self.seq {
-            self.seq_unchanged = self.seq_unchanged.saturating_add(1);
+        if !env.rules.on(Mutation::IdleCount) {
+            self.idleness.on_duplicate(seq);
         }
     }
 
     /// Starts a visit. Returns two numbers. The first counts the frames that other members have sent since the last
     /// visit. If there are none, the second counts the consecutive earlier visits without new frames; else it is 0.
     pub fn on_token(&mut self, seq: Seq) -> (u32, u32) {
-        let (new, unchanged) = (seq.distance_from(self.seq), self.seq_unchanged);
-        (self.seq, self.seq_unchanged) = (seq, if new == 0 { unchanged.saturating_add(1) } else { 0 });
-        self.others_sent = new > 0;
-        (new, self.seq_unchanged.saturating_sub(1))
+        let new = self.idleness.on_token(seq);
+        (new, self.idleness.count().saturating_sub(1))
     }
 
     /// For how long the arriving token has rested in its last rotation, at any member. The token of a quiet ring drops
     /// its total, and so becomes shorter.
     pub fn take_rested(&mut self, token: &mut Token) -> Span {
         let micros = token.rested.saturating_sub(self.rested);
-        if self.seq_unchanged > 1 {
+        if self.idleness.count() > 1 {
             token.rested = 0;
         }
         self.rested = token.rested;
@@ -130,11 +113,10 @@ impl TokenHold {
 
     /// Records that this node has sent this number of `frames` together, and now has this `token`.
     pub fn on_sent(&mut self, frames: u32, token: &mut Token, env: &Env) {
-        if std::mem::replace(&mut self.seq, token.seq) != token.seq {
+        if self.idleness.on_sent(token.seq) {
             if let Some(again) = self.senders.starts_again(env.me).filter(|_| env.features.sender_hold) {
                 token.holder = if again && token.ring.rep != env.me { env.me } else { NodeId(0) };
             }
-            self.seq_unchanged = 0;
             self.senders.on_frames(env.me, token.seq, env.now);
             self.rest.on_cue(Cue::Own, env.now);
         }
@@ -145,7 +127,9 @@ impl TokenHold {
     #[inline]
     pub fn on_frames(&mut self, sender: NodeId, seq: Seq, now: Instant) -> bool {
         let is_newest = self.senders.on_frames(sender, seq, now);
-        self.idle &= !is_newest;
+        if is_newest {
+            self.idleness.end();
+        }
         is_newest && self.senders.lone().is_some()
     }
 
@@ -154,28 +138,21 @@ impl TokenHold {
         self.named_holder = Some(token.holder).filter(|node| env.features.sender_hold && view.members.contains(node));
         let holder = self.holder(view.ring);
         let is_holder = holder == env.me;
-        (self.requested, self.asked) = (None, None);
-        if self.others_sent && self.senders.last() != Some(env.me) {
+        let others_sent = self.idleness.others_sent();
+        self.cancels.on_visit();
+        if others_sent && self.senders.last() != Some(env.me) {
             self.rest.on_cue(Cue::Other, env.now);
         }
-        // The holder's idle count may be one ahead of another member's, and that member must know of a hold in order to
-        // cancel it. So every member except the holder adds one to its own count.
-        let visits = self.seq_unchanged.saturating_add(u32::from(!is_holder));
-        let idle_after = idle_after(is_holder, env);
-        // For the same reason, the holder waits until the visits of all others have been complete. An earlier hold
-        // would also delay safe messages, and retransmission: one rotation can request only `RTR_MAX` frames.
-        let is_known = !is_holder || self.aru_at_seq > IDLE_ROTATIONS_MIN;
-        self.idle = visits > idle_after && view.operational && visit.complete && is_known;
-        self.was_idle = self.seq_unchanged > 0 && visits >= idle_after;
-        if self.idle {
+        self.idleness.on_visit(is_holder, view.operational && visit.complete, env);
+        if self.is_idle() {
             self.senders.on_idle(holder);
         }
 
-        let is_alone = env.features.sender_hold && !self.others_sent && !visit.others_wait && !self.wanted;
+        let is_alone = env.features.sender_hold && !others_sent && !visit.others_wait && !self.cancels.is_wanted();
         let hop = visit.rotation / view.members.len() as u64;
         self.rest_limit = if is_alone { longest_rest(visit.rotation, env) } else { hop };
         (self.visit, self.leaves_by) = (visit, env.now.after(env.config.hold));
-        self.hold = (self.idle && is_holder && !self.circulates(env)).then_some((env.now, Span::ZERO));
+        self.hold = (self.is_idle() && is_holder && !self.circulates(env)).then_some((env.now, Span::ZERO));
         if self.hold.is_some() {
             return self.wait_until(token, Some(self.leaves_by), env);
         }
@@ -185,7 +162,7 @@ impl TokenHold {
     /// Whether the token of an idle ring keeps circulating for another member. It does so no longer than corosync's.
     fn circulates(&self, env: &Env) -> bool {
         let rotations = env.config.seqno_unchanged_const;
-        self.seq_unchanged <= rotations && self.senders.expect_handover(self.visit.rotation * rotations.into())
+        self.idleness.count() <= rotations && self.senders.expect_handover(self.visit.rotation * rotations.into())
     }
 
     /// After a visit, or after messages were sent with the waiting token, lets the token rest if it `may_rest` and the
@@ -203,8 +180,8 @@ impl TokenHold {
             if env.features.sender_hold {
                 token.rested = token.rested.wrapping_add((rested.0 / 1000) as u32);
             }
-            self.aru_at_seq = if token.aru == token.seq { self.aru_at_seq.saturating_add(1) } else { 0 };
-            self.wanted = false;
+            self.idleness.on_forward(&token);
+            self.cancels.on_forward();
             self.senders.on_forward();
             return Some(token);
         };
@@ -241,7 +218,7 @@ impl TokenHold {
         let latest = self.rest.latest_end().filter(|end| now < *end && has_room());
         match latest {
             Some(latest) => self.timer.set(self.burst.send_at(now).min(latest)),
-            None => self.idle = false,
+            None => _ = self.idleness.end(),
         }
         latest.is_none()
     }
@@ -258,7 +235,7 @@ impl TokenHold {
     }
 
     pub fn is_idle(&self) -> bool {
-        self.idle
+        self.idleness.is_idle()
     }
 
     /// For how long this node has held the token in the last rotation, and for how long another member may have.
@@ -266,7 +243,7 @@ impl TokenHold {
         match self.hold {
             Some((_, lasted)) => (lasted, Span::ZERO),
             // The holder's timer may fire a little late.
-            None if self.was_idle => (Span::ZERO, env.config.hold + env.config.hold / 128),
+            None if self.idleness.was_idle() => (Span::ZERO, env.config.hold + env.config.hold / 128),
             None => (Span::ZERO, Span::ZERO),
         }
     }
@@ -283,80 +260,50 @@ impl TokenHold {
     }
 }
 
-/// Hold cancels.
+/// When the token must be asked for.
 impl TokenHold {
     /// Whether a queued message needs a cancel because the token may be held.
     ///
-    /// A hold is assumed one visit early, since the nodes' idle counts differ. corosync counts duplicate tokens too,
-    /// so its count may be ahead by any number. On a ring with corosync, any late token may therefore be a held one.
+    /// corosync counts duplicate tokens too, so its idle count may be ahead by any number. On a ring with corosync, any
+    /// late token may therefore be a held one.
     #[inline]
     pub fn may_be_held(&self, token_late: bool, env: &Env) -> bool {
-        let is_due = self.seq_unchanged.saturating_add(2) > idle_after(false, env);
-        self.held.is_none() && self.requested.is_none() && (is_due || token_late && !env.features.all_evensong)
+        let is_due = self.idleness.may_be_idle(env) || token_late && !env.features.all_evensong;
+        self.held.is_none() && !self.cancels.has_requested() && is_due
     }
 
     pub fn cancel_hold(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
-        (self.requested, self.idle) = (Some(env.now), false);
-        // On a large ring, the cancel goes only to the holder. The other members need it only if the token is lost, to
-        // reset their retransmit backoff. `repeat_cancel` sends it to them in that case.
-        self.ask(if env.is_large() { self.holder(ring) } else { ALL }, ring, env, outputs);
+        self.idleness.end();
+        self.cancels.request(self.holder(ring), ring, env, outputs);
     }
 
     /// The member at which the token may rest for more than a hop, unless this node has already asked it.
     #[inline]
     pub fn unasked_sender(&self, env: &Env) -> Option<NodeId> {
         let may_rest = env.features.all_evensong && self.held.is_none();
-        let is_asked = |node: NodeId| node == env.me || self.asked.is_some_and(|asked| asked == node || asked == ALL);
-        self.senders.lone().filter(|node| may_rest && !is_asked(*node))
+        self.senders.lone().filter(|node| may_rest && *node != env.me && !self.cancels.has_asked(*node))
     }
 
-    /// Sends a hold cancel to one member or to `ALL`.
-    pub fn ask(&mut self, to: NodeId, ring: RingId, env: &Env, outputs: &mut Outputs) {
-        self.asked = Some(to);
-        if to != env.me {
-            send(outputs, to, Bytes::from(frame::hold_cancel(env.me, ring)));
-        }
+    /// Ends a rest of the token at `sender`.
+    pub fn ask(&mut self, sender: NodeId, ring: RingId, env: &Env, outputs: &mut Outputs) {
+        self.cancels.ask(sender, ring, env, outputs);
     }
 
     /// Repeats the hold cancel after the token was retransmitted, since its holder may have missed the cancel.
-    /// `queued` is true if messages are waiting. After `token_retransmit`, any hold has ended by itself, and further
-    /// cancels would only compete with the token on a narrow path.
-    ///
-    /// On a large ring, only the holder repeats it to all members. If every waiting member did, a late token would
-    /// cause traffic that grows with the square of their number, and that traffic would delay the token further.
+    /// `queued` is true if messages are waiting.
     pub fn repeat_cancel(&mut self, queued: bool, ring: RingId, env: &Env, outputs: &mut Outputs) {
-        if queued && self.may_be_held(true, env) {
-            self.requested = Some(env.now);
-        }
-        if self.requested.is_some_and(|at| env.now.since(at) <= env.config.token_retransmit) {
-            let holder = self.holder(ring);
-            self.ask(if env.is_large() && holder != env.me { holder } else { ALL }, ring, env, outputs);
-        }
+        self.cancels.repeat(queued && self.may_be_held(true, env), self.holder(ring), ring, env, outputs);
     }
 
     /// Handles another member's hold cancel. Returns whether to reset the backoff of token retransmissions. That is so
-    /// if the ring was idle. It is also so if this node is the holder on a large ring, which passes the cancel on when
-    /// it retransmits the token (see `repeat_cancel`). Each case applies at most once per visit.
+    /// if the ring was idle, or if this node must pass the cancel on. Each case applies at most once per visit.
     pub fn on_cancel(&mut self, ring: RingId, env: &Env) -> bool {
         let is_holder = self.holder(ring) == env.me;
         if is_holder {
-            self.seq_unchanged = 0;
+            self.idleness.restart_count();
         }
-        self.wanted = true;
-        let must_pass_on = is_holder && env.is_large() && self.requested.is_none();
-        if must_pass_on {
-            self.requested = Some(env.now);
-        }
-        std::mem::take(&mut self.idle) || must_pass_on
-    }
-}
-
-/// The rotations without a new frame after which the ring is idle. A configured count binds only the holder, because
-/// another member cannot know whether the holder has one too.
-fn idle_after(is_holder: bool, env: &Env) -> u32 {
-    match env.features.sender_hold && (env.config.may_hold_early || !is_holder) {
-        true => IDLE_ROTATIONS_MIN.min(env.config.seqno_unchanged_const),
-        false => env.config.seqno_unchanged_const,
+        let must_pass_on = self.cancels.on_cancel(is_holder, env);
+        self.idleness.end() || must_pass_on
     }
 }
 
