@@ -215,13 +215,15 @@ fn distance_is_not_congestion() {
     assert_eq!(link.visit(), 1000);
 }
 
+/// A light sender waits no longer than behind corosync's default visit over knet, which has 17 frames of 64 KiB.
 #[test]
 fn a_light_sender_shortens_rotations_for_a_while() {
+    let on_corosync = Link::lan(20_000).rotate(MAX_MESSAGES * 65_536 / 1500, Span(0));
     let mut link = Link::lan(20_000);
-    link.flood(50);
+    assert!(link.flood(50) > on_corosync, "the flood alone must take longer");
     link.shared = true;
     link.flood(4);
-    assert!(link.flood(30).0 <= 5 * link.base.0);
+    assert!(link.flood(30) <= on_corosync);
     link.shared = false;
     link.flood(20);
     assert_eq!(link.visit(), 1000);
