@@ -14,7 +14,7 @@ use crate::time::{Instant, Span};
 pub(super) const SAME_TOKEN_DELAY: Span = Span::from_millis(500);
 /// The longest interval between pings on a link that is down while its peer has no *good* link: one that is usable, and
 /// neither suspect nor impaired. In a large cluster, `PingThrottle::early` is added to this interval.
-const SEARCH_INTERVAL: Span = Span::from_millis(1000);
+pub const SEARCH_INTERVAL: Span = Span::from_millis(1000);
 /// The shortest interval between pings.
 const SPACING: Span = Span::from_millis(10);
 /// The shortest time after which a pong is overdue.

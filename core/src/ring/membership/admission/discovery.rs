@@ -2,17 +2,19 @@
 //!
 //! The tie-breaker node moves with each quorate ring, and a restart erases that memory. Together with nodes that
 //! remember an older ring, the daemon could then win a tie against a quorate half. Once it has contact with that half,
-//! its promises as a candidate prevent this. It therefore waits until it would have found any node that it can reach.
+//! its promises as a candidate prevent this. It therefore keeps looking for as long as a further node may take
+//! to announce itself, which follows `totem.merge` and `knet_ping_interval`.
+//!
+//! The wait begins at the latest contact with a new node, and so adapts to a network whose paths are all slow. It
+//! cannot adapt to a half that is much further away than the nodes found, because only an answer measures a path.
 
 use crate::config::FailureConfig;
+use crate::knet::SEARCH_INTERVAL;
 use crate::ring::env::Env;
 use crate::ring::membership::Membership;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::flag;
-
-/// knet pings a peer without a link at least this often, however long the ping interval is.
-const LINK_SEARCH: Span = Span::from_millis(1000);
 
 /// How long this node looks for the others.
 #[derive(Debug, Default)]
@@ -30,7 +32,8 @@ impl Discovery {
         let knet = env.config.failure.filter(|_| env.data_path.is_knet());
         let ping_interval = knet.map_or(Span::ZERO, |FailureConfig { link_up: (interval, _), .. }| interval);
         let must_wait = rule.tie_holders.is_some() && !self.has_had_quorum;
-        self.time = if must_wait { ping_interval.min(LINK_SEARCH).max(env.config.merge * 3 / 2) } else { Span::ZERO };
+        self.time =
+            if must_wait { ping_interval.min(SEARCH_INTERVAL).max(env.config.merge * 3 / 2) } else { Span::ZERO };
     }
 }
 
