@@ -123,7 +123,8 @@ report_inherited = $(foreach name,$(1),$(if $(and $(filter environment,$(origin 
         stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-cts test-vm test-rpm test-emulated abi compare clean bench-publish bench-docs \
         test-selected test-unit-rest test-parallel test-foreground test-system test-sim test-timed test-without-corosync bench-check \
         verify deny test-slow sim-hashes sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check \
-        verify-platforms test-loaded test-stack test-failures lab-contract lab-slow lab-frontier soak-sweeps soak-random
+        verify-platforms test-loaded test-stack test-failures lab-contract lab-slow lab-frontier lab-narrow \
+        soak-sweeps soak-random
 
 all: stage
 
@@ -193,6 +194,7 @@ help:
 	@echo '  make lab-slow      slow clusters on real corosync, which must tolerate them'
 	@echo '  make lab-frontier  the worst delay, loss and so on that each daemon tolerates; can be resumed'
 	@echo '                     (FRONTIER=jitter: only the rows with this word)'
+	@echo '  make lab-narrow    how often each daemon keeps a node behind the narrowest paths; five minutes'
 	@echo
 	@echo 'Packages and other platforms:'
 	@echo '  make test-packages switch a pcs cluster to the packages and back, in containers; needs root'
@@ -359,7 +361,10 @@ lab-contract: need stage
 	$(if $(SCENARIO),EVENSONG_SCENARIO='$(abspath $(SCENARIO))' )$(call run_in_lab,files_within_)
 
 lab-frontier: need stage
-	EVENSONG_FRONTIER='$(FRONTIER)' $(call run_in_lab,frontier::)
+	EVENSONG_FRONTIER='$(FRONTIER)' $(call run_in_lab,frontier::evensong_tolerates)
+
+lab-narrow: need stage
+	EVENSONG_FRONTIER='$(FRONTIER)' $(call run_in_lab,frontier::a_node_stays)
 
 lab-compare: need stage
 	$(call run_in_lab,random_schedules)

@@ -4,6 +4,7 @@
 //! Each run is saved in `target/frontier` under a hash of the daemon and the scenario. An interrupted measurement thus
 //! continues, and a change to evensong repeats no run of corosync.
 
+use std::fmt::Display;
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::ControlFlow;
@@ -11,7 +12,7 @@ use std::sync::{Condvar, Mutex};
 
 use c_tests::lab::{self, Lab};
 use c_tests::{scenario, stage};
-use evensong_contract::frontier::{Frontier, Ladder, Outcome};
+use evensong_contract::frontier::{Frontier, Ladder, NarrowPath, Outcome};
 use evensong_contract::parallel::in_order;
 use evensong_contract::{Engine, Scenario};
 
@@ -45,6 +46,21 @@ fn hash(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
+/// The hashes of the executables of evensong and corosync, with their engines.
+fn daemons() -> [(Engine, u64); 2] {
+    [(Engine::Evensong, lab::Engine::Evensong), (Engine::Corosync, lab::Engine::Corosync)]
+        .map(|(engine, daemon)| (engine, hash(std::fs::read(daemon.path()).expect("the daemon is readable"))))
+}
+
+/// The items whose names contain `EVENSONG_FRONTIER`.
+fn selected<T: Display>(mut items: Vec<T>) -> Vec<T> {
+    let filter = std::env::var("EVENSONG_FRONTIER").unwrap_or_default();
+    let names = Vec::from_iter(items.iter().map(T::to_string)).join("\n");
+    items.retain(|item| item.to_string().contains(&filter));
+    assert!(!items.is_empty(), "FRONTIER={filter:?} must be a part of one of these names:\n{names}");
+    items
+}
+
 /// The saved outcome of a run, which is played first if necessary. `daemon` is the hash of the engine's executable.
 fn outcome(ladder: Ladder, scenario: &Scenario, (engine, daemon): (Engine, u64), run: u32) -> Outcome {
     let directory = stage::root().join("target/frontier");
@@ -76,13 +92,8 @@ fn evensong_tolerates_what_corosync_does() {
     if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
         return;
     }
-    let (filter, mut ladders) = (std::env::var("EVENSONG_FRONTIER").unwrap_or_default(), Ladder::all());
-    let names = Vec::from_iter(ladders.iter().map(Ladder::to_string)).join("\n");
-    ladders.retain(|ladder| ladder.to_string().contains(&filter));
-    assert!(!ladders.is_empty(), "FRONTIER={filter:?} must be a part of one of these names:\n{names}");
-    let [evensong, corosync] = [lab::Engine::Evensong, lab::Engine::Corosync]
-        .map(|engine| hash(std::fs::read(engine.path()).expect("the daemon is readable")));
-    let daemon = |engine| (engine, if engine == Engine::Evensong { evensong } else { corosync });
+    let (ladders, [evensong, corosync]) = (selected(Ladder::all()), daemons());
+    let daemon = |engine| if engine == Engine::Evensong { evensong } else { corosync };
     let climb =
         |ladder: Ladder| (ladder, ladder.climb(|scenario, engine, run| outcome(ladder, scenario, daemon(engine), run)));
 
@@ -97,4 +108,26 @@ fn evensong_tolerates_what_corosync_does() {
         ControlFlow::Continue(())
     });
     assert!(worse == 0, "corosync tolerates more in {worse} rows; target/frontier has each run as a scenario file");
+}
+
+#[test]
+#[ignore = "takes five minutes: make lab-narrow"]
+fn a_node_stays_behind_a_narrow_path_as_often_as_on_corosync() {
+    if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
+        return;
+    }
+    let (daemons, mut worse) = (daemons(), Vec::new());
+    println!("\n| limit | evensong | corosync |\n|---|---|---|");
+    for path in selected(NarrowPath::all().to_vec()) {
+        let (runs, mut stays) = ((0..NarrowPath::RUNS).flat_map(|run| [(0, run), (1, run)]), [0; 2]);
+        let play = |(side, run): (usize, u32)| (side, outcome(path.ladder(), &path.scenario(), daemons[side], run));
+        in_order(CLUSTERS_MAX, runs, play, |(side, outcome)| {
+            stays[side] += u32::from(outcome.stays);
+            ControlFlow::Continue(())
+        });
+        let [evensong, corosync] = stays;
+        println!("| {path} | {evensong} | {corosync} |");
+        worse.extend(NarrowPath::favours_corosync(evensong, corosync).then(|| path.to_string()));
+    }
+    assert!(worse.is_empty(), "corosync keeps the node more often at {worse:?}; target/frontier has each run");
 }

@@ -75,6 +75,48 @@ pub struct Frontier {
     pub better: Option<Engine>,
 }
 
+/// A path so narrow that chance decides a single run. The engines are compared by how often the node stays.
+#[derive(Clone, Copy, Debug)]
+pub struct NarrowPath(Ladder);
+
+impl NarrowPath {
+    /// The runs of each engine.
+    pub const RUNS: u32 = 32;
+
+    /// The limits around the frontier of three nodes with the default timers.
+    pub fn all() -> [NarrowPath; 4] {
+        let limits = [(Axis::Bandwidth, 16), (Axis::PacketRate, 12), (Axis::PacketRate, 8), (Axis::PacketRate, 6)];
+        limits.map(|(axis, limit)| {
+            NarrowPath(Ladder { axis, name: "narrow path", rungs: [limit; RUNGS], cluster: Cluster::new(3) })
+        })
+    }
+
+    /// A ladder whose rungs all have this limit.
+    pub fn ladder(&self) -> Ladder {
+        self.0
+    }
+
+    /// The first part of the ladder's scenario, in which the node should stay.
+    pub fn scenario(&self) -> Scenario {
+        let end = self.0.cut().start;
+        Scenario::new(self.0.cluster, self.0.disturbance(0, Duration::ZERO..end), end)
+    }
+
+    /// Whether corosync has kept the node in so many more runs that chance explains it in less than 1 % of cases. This
+    /// is the one-sided z-test for two proportions.
+    pub fn favours_corosync(evensong: u32, corosync: u32) -> bool {
+        let runs = f64::from(2 * NarrowPath::RUNS);
+        let share = f64::from(evensong + corosync) / runs;
+        f64::from(corosync) - f64::from(evensong) > 2.33 * (runs * share * (1.0 - share)).sqrt()
+    }
+}
+
+impl fmt::Display for NarrowPath {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.intensity(1))
+    }
+}
+
 impl Ladder {
     /// Every kind of disturbance, with default and cloud timers, and with two and three nodes.
     pub fn all() -> Vec<Ladder> {
