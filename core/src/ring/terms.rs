@@ -13,6 +13,8 @@ const TICK_MAX: Span = Span::from_millis(200);
 /// `Terms::hold` is at least this long, or two ticks if that is less. With a shorter hold, an idle daemon would use
 /// more CPU time than corosync.
 const HOLD_MIN: Span = Span::from_millis(80);
+/// The longest hold. One tick later a lost token is retransmitted, and the ring must not count as stalled by then.
+const HOLD_MAX: Span = Span::from_millis(350);
 const MARGIN_MIN: Span = Span::from_millis(100);
 /// The most by which a promise exceeds the failure timeout, so that a failure does not stop delivery for noticeably
 /// longer than with corosync.
@@ -62,16 +64,21 @@ impl Terms {
         self.stall_limit / 8 * 7
     }
 
-    /// The longest hold of an idle token.
+    /// The longest hold of an idle token: half of corosync's, which is a twelfth of the default failure timeout.
+    ///
+    /// A lease can be two holds old when an outage begins, so a longer hold would tolerate shorter outages than
+    /// corosync. A shorter one would send more packets than corosync, whose members get a token and a merge-detect in
+    /// each hold.
     pub fn hold(self) -> Span {
-        self.ticks(2).min(HOLD_MIN).max(self.ticks(1))
+        (self.timeout / 24).clamp(self.ticks(2).min(HOLD_MIN), HOLD_MAX)
     }
 
     /// When the token's last renewal of the lease is this old, status frames take over. This time covers two holds,
     /// because each visit proves only promises that count from the previous visit. On an idle ring, that earlier visit
-    /// is up to two holds old by the time of the next renewal.
+    /// is up to two holds old by the time of the next renewal. A lost token is retransmitted one tick after its hold,
+    /// and that copy gets a head start, so that the status frames do not crowd it out of a narrow path.
     pub fn late(self) -> Span {
-        self.hold() * 2 + self.ticks(1)
+        self.hold() * 2 + self.ticks(1) * 5 / 4
     }
 
     /// Whether the failure timeout is configured below its default. The stall limit then equals that default.

@@ -214,7 +214,9 @@ impl TokenSender {
     /// ring.
     fn next_timeout(&self, activity: Activity, env: &Env) -> Span {
         let activity = if env.rules.on(Mutation::QuickRetransmit) { activity } else { Activity::Idle };
-        self.timeout(activity, env.config.token_retransmit)
+        // On a leased ring, `token_retransmit` allows for a hold. A ring that is not idle has none to wait for.
+        let unheld = env.terms.filter(|_| activity != Activity::Idle).map_or(Span(u64::MAX), |terms| terms.ticks(2));
+        self.timeout(activity, env.config.token_retransmit.min(unheld))
     }
 
     /// The retransmit timeout, which doubles with each retransmission, up to the `configured` time.
