@@ -216,7 +216,9 @@ impl Heartbeat {
     /// waiting in a queue that further pings would lengthen. So they follow the round trip. If the link has lost no
     /// ping lately, a queue is likelier than loss, and the first repeat waits for a quarter of the ping timeout.
     fn least_gap(&self, settings: &LinkSettings) -> Span {
-        let is_first_repeat = self.waiting == self.last_ping && self.streak > settings.pong_count;
+        // Pings that follow each other at once, as those of a search for the MTU do, count as one.
+        let is_first = self.waiting.zip(self.last_ping).is_some_and(|(first, last)| last.since(first) < OVERDUE_MIN);
+        let is_first_repeat = is_first && self.streak > settings.pong_count;
         match self.up {
             true if is_first_repeat => self.overdue_after().max(settings.ping_timeout / 4),
             true => self.round_trip.latest() * 4,

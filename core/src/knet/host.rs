@@ -106,13 +106,14 @@ impl Host {
     }
 
     /// Applies new settings. A link keeps its state unless its address changes.
-    pub fn configure(&mut self, peer: &PeerSettings, all: &Settings) {
+    pub fn configure(&mut self, local: NodeId, peer: &PeerSettings, all: &Settings) {
         let mut old = std::mem::take(&mut self.links);
         for &settings in &all.links {
             let Some(&address) = peer.addresses.get(usize::from(settings.number.0)) else { continue };
             let path = Path { node: self.node, link: settings.number };
             let kept = old.iter().position(|link| link.path == path && link.address == address);
-            let mut link = kept.map_or_else(|| Link::new(path, address, settings, all), |at| old.swap_remove(at));
+            let mut link =
+                kept.map_or_else(|| Link::new(local, path, address, settings, all), |at| old.swap_remove(at));
             link.settings = settings;
             self.links.push(link);
         }
@@ -151,8 +152,9 @@ impl Host {
             // Ping frequently in the grace period, and while the link's quality is undecided. Only frequent pings can
             // distinguish a lossy link from a long queue before the grace period ends.
             let in_grace = unreachable && self.chosen.has(link);
-            let is_watched = in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled());
-            link.heartbeat.watch(is_watched, clear.len() == u32::from(clear.has(link)), local.throttle, now);
+            let is_last = clear.len() == u32::from(clear.has(link));
+            let is_watched = in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled(is_last));
+            link.heartbeat.watch(is_watched, is_last, local.throttle, now);
         }
         let seq = if self.sent_data { local.seq } else { 0 };
         self.links.iter_mut().for_each(|link| link.advance(seq, local, now));

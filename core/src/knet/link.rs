@@ -3,6 +3,8 @@
 
 use std::net::IpAddr;
 
+use evensong_proto::ids::NodeId;
+
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
 use super::heartbeat::Heartbeat;
 use super::pings::Stamp;
@@ -58,14 +60,14 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub fn new(path: Path, address: Option<IpAddr>, settings: LinkSettings, all: &Settings) -> Link {
+    pub fn new(local: NodeId, path: Path, address: Option<IpAddr>, settings: LinkSettings, all: &Settings) -> Link {
         let mut link = Link {
             path,
             address,
             settings,
             heartbeat: Heartbeat::default(),
             quality: Quality::default(),
-            pmtu: Pmtu::new(address.is_some_and(|address| address.is_ipv6())),
+            pmtu: Pmtu::new(local, path, address.is_some_and(|address| address.is_ipv6())),
             counters: LinkCounters { down_count: 1, ..LinkCounters::default() },
             sent_large: false,
             verified: Instant(0),
@@ -240,8 +242,9 @@ impl Link {
                 let len = local.settings.overhead.data_mtu(size, self.is_ipv6()) as usize + HEADER_MAX;
                 let probe = Probe { link: self.path.link, size: size as u16 };
                 self.send(Kind::Probe, Body::Probe(probe, len - PROBE_HEADER), local);
-                // A probe counts as lost only if a later ping is answered, so a ping follows each probe.
-                ping = true;
+                // A probe counts as lost only if a later ping is answered, so a ping follows it. A routine probe can
+                // wait for the next regular ping.
+                ping |= !self.pmtu.is_routine();
             }
             self.report(local);
         }

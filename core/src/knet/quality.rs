@@ -79,9 +79,12 @@ impl Quality {
         self.slow.is_some()
     }
 
-    /// Whether frequent pings are needed, either to confirm that the link is impaired or to detect its recovery.
-    pub fn is_unsettled(&self) -> bool {
-        self.is_impaired() || self.slow.is_some_and(|slow| slow.lasted >= SLOW_WATCHED) || self.lost != 0
+    /// Whether frequent pings are needed, either to confirm that the link is impaired or to detect its recovery. A
+    /// single loss does not justify them on a link that `is_last`: data has no other link to prefer, and if the cause
+    /// was a limit on the packet rate, they would displace the token.
+    pub fn is_unsettled(&self, is_last: bool) -> bool {
+        let is_slow = self.slow.is_some_and(|slow| slow.lasted >= SLOW_WATCHED);
+        self.is_impaired() || is_slow || self.lost.count_ones() > u32::from(is_last)
     }
 
     pub fn best(&self) -> Option<Span> {

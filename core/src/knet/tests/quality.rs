@@ -218,14 +218,16 @@ fn accepts(pair: &mut Pair, frame: &[u8]) -> bool {
     pair.engines[0].receive(LinkId(0), address(1, 0), &packet, pair.now).expect("valid").is_some()
 }
 
+/// Chance decides how soon the loss shows. On average, the link must be out of use within half of the grace period.
 #[test]
 fn a_link_that_loses_most_packets_goes_down_and_stays_down() {
+    let mut times = Vec::new();
     for (loss, seed) in
         [[80, 80], [85, 0], [0, 85], [60, 60]].into_iter().flat_map(|loss| (1..6).map(move |seed| (loss, seed)))
     {
         let mut pair = lossy_pair(loss, seed);
         let is_cut_off = |pair: &mut Pair| !accepts(pair, b"data") && pair.send(0, b"data").is_empty();
-        pair.wait(10_000, is_cut_off);
+        times.push(pair.wait(20_000, is_cut_off));
         for _ in 0..1200 {
             pair.run(100);
             assert!(is_cut_off(&mut pair), "{loss:?}");
@@ -234,6 +236,7 @@ fn a_link_that_loses_most_packets_goes_down_and_stays_down() {
         pair.loss[0] = [0; 2];
         pair.wait(1000, |pair| pair.send(0, b"data") == [0] && accepts(pair, b"data"));
     }
+    assert!(times.iter().sum::<usize>() < 6000 * times.len(), "{times:?} ms");
 }
 
 #[test]
@@ -394,4 +397,22 @@ fn path_mtu_discovery_does_not_count_as_loss() {
     }
     // One ping per interval of 750 ms, and a few with each search for the path MTU.
     assert!(pair.engines[0].stats().links[0].2.ping.tx_packets < 120);
+}
+
+/// libknet sends one ping in 750 ms whatever happens, and that may be nearly all that a path carries.
+#[test]
+fn one_lost_ping_on_the_last_link_costs_one_more_ping() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.path_mtu[1] = 0;
+    pair.run(5000);
+    let pings = |pair: &Pair| pair.engines[0].stats().links[0].2.ping.tx_packets;
+    let before = pings(&pair);
+    pair.loss[0][0] = 100;
+    while pings(&pair) == before {
+        pair.run(1);
+    }
+    pair.loss[0][0] = 0;
+    pair.run(7500);
+    assert_eq!(pair.connected(), [true, false]);
+    assert!(pings(&pair) - before <= 12, "{} pings in ten intervals", pings(&pair) - before);
 }
