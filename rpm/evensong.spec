@@ -13,7 +13,7 @@
 %global _build_id_links none
 
 Name:           evensong
-Version:        0.4.0
+Version:        0.5.0
 Release:        1%{?dist}
 Summary:        Cluster engine that replaces corosync
 # Evensong is BSD-3-Clause; the rest are the licences of the linked crates (deny.toml).
@@ -209,6 +209,9 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %{_mandir}/man3/*
 
 %changelog
+* Fri Jan 01 2027 evensong developers <maintainers@evensong.example> - 0.5.0-1
+- See CHANGELOG.md.
+
 * Wed Dec 30 2026 evensong developers <maintainers@evensong.example> - 0.4.0-1
 - See CHANGELOG.md.
 
