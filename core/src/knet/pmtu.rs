@@ -68,8 +68,8 @@ impl Pmtu {
     /// The state for the `path` from the node `local`.
     pub fn new(local: NodeId, path: Path, ipv6: bool) -> Pmtu {
         let minimum = if ipv6 { 1280 } else { 576 };
-        // These steps keep the searches between one node and its peers apart, in clusters of up to five nodes. In a
-        // larger one, they spread about evenly.
+        // Each daemon's clock begins at its start, so the phases of different nodes are related only if these have
+        // started together. The steps then keep the searches between a node and up to four peers apart.
         let parts = [(local.0 as u16, 28_443), (path.node.0 as u16, 5533), (path.link.0.into(), 15_471)];
         let phase = parts.into_iter().fold(0, |sum: u16, (id, step)| sum.wrapping_add(id.wrapping_mul(step)));
         Pmtu {
@@ -215,7 +215,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_periodic_searches_of_a_node_and_its_peers_are_seconds_apart() {
+    fn the_periodic_searches_of_nodes_that_start_together_are_seconds_apart() {
         let (interval, ended) = (Span::from_millis(30_000), Instant(7_000_000_000));
         let mut turns = [(1, 3), (2, 3), (3, 1), (3, 2)].map(|(local, peer)| {
             let mut pmtu = Pmtu::new(NodeId(local), Path { node: NodeId(peer), link: LinkId(0) }, false);
