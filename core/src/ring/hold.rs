@@ -5,7 +5,8 @@
 //!
 //! - It *rests* at a node whose next message is due within a few rotations ([`rest`]).
 //! - Otherwise it circulates until all members have all frames. The ring is then *idle*, and the likely next sender
-//!   *holds* the token for `totem.hold` at a time, unless another member is expected to send soon ([`senders`]).
+//!   *holds* the token, unless another member is expected to send soon ([`senders`]). A hold lasts `totem.hold`, or
+//!   less on a leased ring (see `terms`).
 //!
 //! A member with a message ends either wait with a hold cancel. If a member lacks the capability `SENDER_HOLD`, the
 //! representative holds the token after `seqno_unchanged_const` rotations, as in corosync, and no rest exceeds one hop.
@@ -151,7 +152,8 @@ impl TokenHold {
         let is_alone = env.features.sender_hold && !others_sent && !visit.others_wait && !self.cancels.is_wanted();
         let hop = visit.rotation / view.members.len() as u64;
         self.rest_limit = if is_alone { longest_rest(visit.rotation, env) } else { hop };
-        (self.visit, self.leaves_by) = (visit, env.now.after(env.config.hold));
+        let hold = env.terms.map_or(env.config.hold, |terms| terms.hold_beside(visit.rotation).min(env.config.hold));
+        (self.visit, self.leaves_by) = (visit, env.now.after(hold));
         self.hold = (self.is_idle() && is_holder && !self.circulates(env)).then_some((env.now, Span::ZERO));
         if self.hold.is_some() {
             return self.wait_until(token, Some(self.leaves_by), env);

@@ -305,13 +305,14 @@ impl Membership {
         // A visit is productive in two cases. Either this node has all frames and no safe message is stuck, or it can
         // deliver more frames than at the previous visit, including those that have waited during a stall.
         let previous = self.monitor.leases.visit();
+        let is_quiet = self.monitor.leases.seq() == Some(token.seq);
         let is_productive = self.monitor.leases.on_visit(token, reach, env);
         if is_productive && !progress {
             self.monitor.stalls.on_local_progress(env.now.since(previous));
         }
         self.monitor.leases.record(env.now, outputs);
         let progress = progress && is_productive;
-        self.monitor.on_visit(terms, progress && self.state == State::Settled, sent, env.now);
+        self.monitor.on_visit(terms, progress && self.state == State::Settled, is_quiet, sent, env.now);
     }
 
     pub fn on_suspicion(&mut self, suspicion: Suspicion, call: &mut Call<'_>) -> Option<Transition> {

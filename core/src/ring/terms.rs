@@ -13,7 +13,8 @@ const TICK_MAX: Span = Span::from_millis(200);
 /// `Terms::hold` is at least this long, or two ticks if that is less. With a shorter hold, an idle daemon would use
 /// more CPU time than corosync.
 const HOLD_MIN: Span = Span::from_millis(80);
-/// The longest hold. One tick later a lost token is retransmitted, and the ring must not count as stalled by then.
+/// The longest hold. Two holds and a tick fit into the second by which a tolerated silence may fall short of the
+/// failure timeout.
 const HOLD_MAX: Span = Span::from_millis(350);
 const MARGIN_MIN: Span = Span::from_millis(100);
 /// The most by which a promise exceeds the failure timeout, so that a failure does not stop delivery for noticeably
@@ -70,7 +71,17 @@ impl Terms {
     /// corosync. A shorter one would send more packets than corosync, whose members get a token and a merge-detect in
     /// each hold.
     pub fn hold(self) -> Span {
-        (self.timeout / 24).clamp(self.ticks(2).min(HOLD_MIN), HOLD_MAX)
+        (self.timeout / 24).clamp(self.shortest_hold(), HOLD_MAX)
+    }
+
+    /// The hold on a ring whose `rotation` takes this long. A rotation ages the lease as much as a hold, and spaces the
+    /// packets as well, so it counts towards the hold.
+    pub fn hold_beside(self, rotation: Span) -> Span {
+        (self.hold() - rotation).max(self.shortest_hold())
+    }
+
+    pub fn shortest_hold(self) -> Span {
+        self.ticks(2).min(HOLD_MIN).max(self.ticks(1))
     }
 
     /// When the token's last renewal of the lease is this old, status frames take over. This time covers two holds,
@@ -115,6 +126,13 @@ impl Inherited {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rotation_counts_towards_the_hold() {
+        let terms = Terms { timeout: Span::from_millis(7200), stall_limit: Span::from_millis(7200) };
+        let holds = [0, 60, 500].map(|ms| terms.hold_beside(Span::from_millis(ms)));
+        assert_eq!(holds, [300, 240, 200].map(Span::from_millis));
+    }
 
     /// A lease is shorter than its promise by the margin of 200 ms, and by 1 % for the difference of the clock rates.
     #[test]

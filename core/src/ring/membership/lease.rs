@@ -31,6 +31,7 @@ use super::totem::negotiation::Agreement;
 use crate::ring::env::Env;
 use crate::ring::ordering::Reach;
 use crate::ring::terms::Terms;
+use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
@@ -194,6 +195,12 @@ impl Leases {
         self.promises.on_token(self.visits.promised() + terms.promise());
         self.outdated = true;
         is_productive
+    }
+
+    /// The token's sequence number after its last visit.
+    #[inline]
+    pub fn seq(&self) -> Option<Seq> {
+        self.visits.seq()
     }
 
     /// The time of the last token visit.

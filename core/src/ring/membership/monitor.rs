@@ -121,11 +121,12 @@ impl Monitor {
         Monitor { pacer: Pacer::new(seed), ..Monitor::default() }
     }
 
-    /// Records a token visit in which this node has `sent` frames. `progress` is true if the ring is delivering.
+    /// Records a token visit in which this node has `sent` frames. `progress` is true if the ring is delivering. If it
+    /// `is_quiet`, the rotation has brought no frames, and a hold may follow.
     #[inline]
-    pub fn on_visit(&mut self, terms: Terms, progress: bool, sent: u32, now: Instant) {
+    pub fn on_visit(&mut self, terms: Terms, progress: bool, is_quiet: bool, sent: u32, now: Instant) {
         if progress {
-            self.stalls.on_progress(now);
+            self.stalls.on_progress(if is_quiet { terms.hold() - terms.shortest_hold() } else { Span::ZERO }, now);
         }
         (self.receiving, self.suspects) = (false, 0);
         self.pacer.check_at(self.quiet_until(terms));

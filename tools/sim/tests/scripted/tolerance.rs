@@ -44,6 +44,42 @@ fn a_node_stays_behind_a_limit_on_the_packet_rate_although_messages_are_sent() {
     assert_eq!(outcomes(THREE, 30, "limit 2 to 6 packets/s")[0], RUNS);
 }
 
+/// The number of `runs` in which an idle cluster loses a member. `steps` gets the run's number.
+fn removals(cluster: &str, runs: u32, steps: impl Fn(u32) -> String) -> usize {
+    let has_removal = |run: &u32| {
+        let scenario = parse(&format!("{cluster}\n{}", steps(*run))).expect("it is valid");
+        let history = Player { is_idle: true, ..Player::default() }.play(&scenario, Engine::Evensong, *run);
+        assert_eq!(history.broken, None);
+        history.records.iter().any(|record| !record.departures.is_empty())
+    };
+    (0..runs).filter(has_removal).count()
+}
+
+#[test]
+fn an_idle_node_stays_behind_a_packet_rate_that_just_carries_corosync() {
+    assert_eq!(removals(THREE, RUNS, |_| "at 0: limit 3 to 8 packets/s\nend at 120".to_owned()), 0);
+}
+
+/// corosync survives these outages wherever in a hold they begin.
+#[test]
+fn an_idle_ring_survives_a_long_outage_in_every_phase_of_its_hold() {
+    for (delay, outage) in [(0.001, 7.2), (0.1, 6.75)] {
+        let steps = |run: u32| {
+            let start = 5.0 + 0.02 * f64::from(run);
+            format!("at 0: delay {delay} * - *\nat {start:.2}: cut 3 - * for {outage}\nend at 20")
+        };
+        assert_eq!(removals("nodes 3\ntransport udpu", 40, steps), 0, "{delay} s of delay");
+    }
+}
+
+/// None of these outages is a stall, and the hold that precedes it must not make it one.
+#[test]
+fn a_hold_is_not_charged_to_the_stall_budget() {
+    for outages in ["every 2.1: cut 3 - * for 0.55", "every 1.3: cut 3 - * for 0.45"] {
+        assert_eq!(removals("nodes 3\nstall_budget", RUNS, |_| format!("at 1 to 140 {outages}\nend at 150")), 0);
+    }
+}
+
 /// Extra pings help to choose among links, but these links share one bottleneck.
 #[test]
 fn a_node_stays_behind_a_narrow_path_with_several_links() {

@@ -11,7 +11,7 @@ use crate::time::{Instant, Span};
 pub const STALL: Span = Span::from_millis(600);
 
 /// The part of each stall that is not charged, because a stall can be longer than the fault that caused it. The token
-/// may have been held before the fault began, and is retransmitted only some time after the fault has ended.
+/// may have been held for a tick before it, and is retransmitted only some time after the fault has ended.
 pub const UNCHARGED: Span = Span::from_millis(300);
 
 /// One period without progress.
@@ -54,6 +54,8 @@ impl Stall {
 #[derive(Debug, Default)]
 pub struct StallClock {
     progress: Instant,
+    /// From when a lack of progress counts as a stall. That is later than `progress` if the token may be held for long.
+    awaited: Instant,
     /// When `restart_wait` was last called. The *stall limit*, the longest that a single stall may last, counts from
     /// this time or from `progress`, whichever is later.
     restarted: Instant,
@@ -62,12 +64,13 @@ pub struct StallClock {
 
 impl StallClock {
     pub fn new(now: Instant) -> StallClock {
-        StallClock { progress: now, ..StallClock::default() }
+        StallClock { progress: now, awaited: now, ..StallClock::default() }
     }
 
+    /// The ring has made progress, and the token may now be held for `held` longer than `UNCHARGED` allows for.
     #[inline]
-    pub fn on_progress(&mut self, now: Instant) {
-        self.progress = now;
+    pub fn on_progress(&mut self, held: Span, now: Instant) {
+        (self.progress, self.awaited) = (now, now + held);
         if let Some(stall) = &mut self.current {
             stall.end.get_or_insert(now);
         }
@@ -88,11 +91,11 @@ impl StallClock {
     /// When the failure detector must look at the ring: when a stall would begin, or at once if one is recorded.
     #[inline]
     pub fn due(&self) -> Instant {
-        self.current.as_ref().map_or(self.progress + STALL, |stall| stall.start)
+        self.current.as_ref().map_or(self.awaited + STALL, |stall| stall.start)
     }
 
     pub fn is_stalled(&self, now: Instant) -> bool {
-        now.since(self.progress) >= STALL
+        now.since(self.awaited) >= STALL
     }
 
     /// The time that counts towards the stall limit: since the last progress or `restart_wait`.
@@ -109,7 +112,7 @@ impl StallClock {
     /// Notices a stall, and records whether the time since the last call `is_excused`.
     pub fn observe(&mut self, is_excused: bool, now: Instant) {
         if self.current.is_none() && self.is_stalled(now) {
-            self.current = Some(Stall { start: self.progress, observed: self.progress + STALL, ..Stall::default() });
+            self.current = Some(Stall { start: self.awaited, observed: self.awaited + STALL, ..Stall::default() });
         }
         if let Some(stall) = self.current.as_mut().filter(|stall| stall.end.is_none()) {
             let since = now.since(std::mem::replace(&mut stall.observed, now));

@@ -83,6 +83,12 @@ impl Visits {
         is_productive
     }
 
+    /// The token's sequence number after the last visit.
+    #[inline]
+    pub fn seq(&self) -> Option<Seq> {
+        self.last.map(|visit| visit.sent)
+    }
+
     pub fn last(&self) -> Option<Instant> {
         self.last.map(|visit| visit.at)
     }
