@@ -205,6 +205,8 @@ pub const MAX_MESSAGES: u32 = 17;
 /// The default of [`TotemConfig::adaptive_max`]; larger windows gain no throughput. Smaller ones cost more in wake-ups
 /// than they save in cache misses.
 pub const ADAPTIVE_MAX: (u32, u32) = (3000, 1000);
+/// The longest interval between knet's pings to a peer that has no good link. A large cluster throttles them further.
+pub const SEARCH_INTERVAL: Span = Span::from_millis(1000);
 
 impl TotemConfig {
     /// Computes the effective values for a nodelist of `nodes` nodes, with corosync's defaults and formulas

@@ -2,19 +2,17 @@
 //!
 //! Pings follow `knet_ping_interval`, as with libknet. To detect faults and recoveries sooner, there are extra pings:
 //! an *early* ping is sent once, on an event such as a late token, and *repeated* pings are sent at a high rate while a
-//! pong is overdue or the link's quality is being measured.
+//! pong is overdue or the link's quality is being measured. A *good* link is usable, and neither suspect nor impaired.
 
 use super::pings::{Pings, Pong, Stamp, GAP_MAX};
 use super::ration::Ration;
 use super::settings::LinkSettings;
+use crate::config::SEARCH_INTERVAL;
 use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
 
 /// [`Heartbeat::on_late_token`] calls that are closer together than this belong to the same delay of the token.
 pub(super) const SAME_TOKEN_DELAY: Span = Span::from_millis(500);
-/// The longest interval between pings on a link that is down while its peer has no *good* link: one that is usable, and
-/// neither suspect nor impaired. In a large cluster, `PingThrottle::early` is added to this interval.
-pub const SEARCH_INTERVAL: Span = Span::from_millis(1000);
 /// The shortest interval between pings.
 const SPACING: Span = Span::from_millis(10);
 /// The shortest time after which a pong is overdue.

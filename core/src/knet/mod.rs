@@ -36,7 +36,6 @@ pub mod wire;
 pub use batch::Batch;
 pub use engine::{Engine, Frame};
 pub use event::{Control, Event, Kind, LinkStatus, Path};
-pub(crate) use heartbeat::SEARCH_INTERVAL;
 pub use keyring::{Activation, Keyring, CONFIRM_TIMEOUT};
 pub use opener::{OpenedPacket, Opener, Protection};
 pub use packet_key::{Overhead, PacketKey};

@@ -8,8 +8,7 @@
 //! The wait begins at the latest contact with a new node, and so adapts to a network whose paths are all slow. It
 //! cannot adapt to a half that is much further away than the nodes found, because only an answer measures a path.
 
-use crate::config::FailureConfig;
-use crate::knet::SEARCH_INTERVAL;
+use crate::config::{FailureConfig, SEARCH_INTERVAL};
 use crate::ring::env::Env;
 use crate::ring::membership::Membership;
 use crate::time::{Instant, Span};
