@@ -194,7 +194,7 @@ help:
 	@echo '  make lab-slow      slow clusters on real corosync, which must tolerate them'
 	@echo '  make lab-frontier  the worst delay, loss and so on that each daemon tolerates; can be resumed'
 	@echo '                     (FRONTIER=jitter: only the rows with this word)'
-	@echo '  make lab-narrow    how often each daemon keeps a node behind the narrowest paths; five minutes'
+	@echo '  make lab-narrow    how often each daemon keeps a node behind the narrowest paths; eight minutes'
 	@echo
 	@echo 'Packages and other platforms:'
 	@echo '  make test-packages switch a pcs cluster to the packages and back, in containers; needs root'

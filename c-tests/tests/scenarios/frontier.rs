@@ -111,14 +111,14 @@ fn evensong_tolerates_what_corosync_does() {
 }
 
 #[test]
-#[ignore = "takes five minutes: make lab-narrow"]
+#[ignore = "takes eight minutes: make lab-narrow"]
 fn a_node_stays_behind_a_narrow_path_as_often_as_on_corosync() {
     if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
         return;
     }
     let (daemons, mut worse) = (daemons(), Vec::new());
     println!("\n| limit | evensong | corosync |\n|---|---|---|");
-    for path in selected(NarrowPath::all().to_vec()) {
+    for path in selected(NarrowPath::all()) {
         let (runs, mut stays) = ((0..NarrowPath::RUNS).flat_map(|run| [(0, run), (1, run)]), [0; 2]);
         let play = |(side, run): (usize, u32)| (side, outcome(path.ladder(), &path.scenario(), daemons[side], run));
         in_order(CLUSTERS_MAX, runs, play, |(side, outcome)| {
@@ -127,7 +127,9 @@ fn a_node_stays_behind_a_narrow_path_as_often_as_on_corosync() {
         });
         let [evensong, corosync] = stays;
         println!("| {path} | {evensong} | {corosync} |");
-        worse.extend(NarrowPath::favours_corosync(evensong, corosync).then(|| path.to_string()));
+        if NarrowPath::favours_corosync(evensong, corosync) && !path.is_excepted() {
+            worse.push(path.to_string());
+        }
     }
     assert!(worse.is_empty(), "corosync keeps the node more often at {worse:?}; target/frontier has each run");
 }

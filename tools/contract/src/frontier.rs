@@ -84,11 +84,17 @@ impl NarrowPath {
     pub const RUNS: u32 = 32;
 
     /// The limits around the frontier of three nodes with the default timers.
-    pub fn all() -> [NarrowPath; 4] {
-        let limits = [(Axis::Bandwidth, 16), (Axis::PacketRate, 12), (Axis::PacketRate, 8), (Axis::PacketRate, 6)];
-        limits.map(|(axis, limit)| {
+    pub fn all() -> Vec<NarrowPath> {
+        let limits = [(Axis::Bandwidth, 16)].into_iter().chain([12, 8, 7, 6].map(|rate| (Axis::PacketRate, rate)));
+        Vec::from_iter(limits.map(|(axis, limit)| {
             NarrowPath(Ladder { axis, name: "narrow path", rungs: [limit; RUNGS], cluster: Cluster::new(3) })
-        })
+        }))
+    }
+
+    /// An exception to the contract: corosync may do better below 8 packets/s. An idle ring would have to pass its
+    /// token as rarely as corosync. But a lease can be two holds old, so it would then survive 0.7 s less of an outage.
+    pub fn is_excepted(&self) -> bool {
+        self.0.axis == Axis::PacketRate && self.0.rungs[0] < 8
     }
 
     /// A ladder whose rungs all have this limit.
