@@ -189,12 +189,15 @@ impl Membership {
     }
 
     /// Accepts a foreign node's closed join if it invites this node into a higher-ranking ring, and returns whether it
-    /// did. This node then rejects the members of its own ring that are not invited.
+    /// did. This node then rejects the members of its own ring that are not invited. It does so only for the
+    /// proposer's own join, because another host can mistake an outdated join for a proposal, and repeat it.
     pub(in crate::ring) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
         let Env { me, now, .. } = *call.env;
         let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
-        let accepts =
-            join.proc.contains(&me) && self.is_available() && self.peers.would_join(join.from, hosts, self.rank(), now);
+        let is_from_proposer = self.peers[join.from].candidacy.members.first() == Some(&join.from);
+        let is_invited = |node: &NodeId| join.proc.contains(node);
+        let is_binding = self.members.iter().all(is_invited) || is_from_proposer && is_invited(&me);
+        let accepts = is_binding && self.is_available() && self.peers.would_join(join.from, hosts, self.rank(), now);
         if accepts {
             self.reject_members(|node| !join.proc.contains(&node), Cause::Omitted, call);
             self.begin_merge(union(&join.proc, &[]), None, call.env);
