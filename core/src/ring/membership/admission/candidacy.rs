@@ -71,8 +71,8 @@ pub struct Candidacy {
     delay: Span,
     /// Whether the contact has begun since the previous status.
     is_new: bool,
-    /// Since when the node reports `flag::ACCEPTED`: all members of this ring have found it ready to join.
-    pub accepted_since: Instant,
+    /// Since when the node has been in contact, without a change of its ring or of this node's.
+    known_since: Option<Instant>,
     poll_until: Instant,
     /// Extra time on the timeouts in this module, for large clusters that poll less often than every `PERIOD`.
     slack: Span,
@@ -94,6 +94,11 @@ impl Candidacy {
     /// For how long the node has been answering, short gaps included; `None` without contact.
     pub fn answering(&self, now: Instant) -> Option<Span> {
         self.contact(now).map(|_| now.since(self.awoke))
+    }
+
+    /// For how long the node has been in contact, without a change of its ring or of this node's.
+    pub fn known_for(&self, now: Instant) -> Span {
+        now.since(self.known_since.unwrap_or(now))
     }
 
     /// Whether the node is in contact and its latest status has `flag`.
@@ -204,9 +209,7 @@ impl Candidacy {
         if status.members.is_empty() {
             self.contact = None;
         }
-        if raised & flag::ACCEPTED != 0 {
-            self.accepted_since = now;
-        }
+        self.known_since = self.known_since.filter(|_| is_known).or(Some(now));
         self.imposed = Span::from_millis(status.probation_ms.into());
         (self.flags, self.members, self.hears) = (status.flags, status.members, status.hears);
         raised
@@ -221,6 +224,7 @@ impl Candidacy {
     /// failed. If the foreign node `is_to_blame`, its contact so far no longer counts.
     pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
+        self.known_since = None;
         if is_to_blame {
             (self.contact, self.served) = Default::default();
         }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use evensong_proto::ids::NodeId;
 
 use super::candidacy::{Candidacy, Rank, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
+use crate::config::SEARCH_INTERVAL;
 use crate::health::Fault;
 use crate::ring::membership::contact::budget::SHORT_WAIT;
 use crate::ring::membership::contact::peers::{Peer, Peers};
@@ -16,8 +17,9 @@ use crate::wire::status::flag;
 const FULL_RATE_PAIRS: u64 = 512;
 /// The most periods between two status requests to one node.
 const PERIODS_MAX: u64 = 32;
-/// How long an accepted candidate waits for a member of its own ring that does not reach the whole host ring.
-const COMPANION_WAIT: Span = Span::from_millis(800);
+/// How long after its own contact a candidate waits for a member of its ring that does not reach the whole host ring.
+/// That member's links come up with its next ping, and its contact shows in its next status.
+const COMPANION_WAIT: Span = Span(SEARCH_INTERVAL.0 + PERIOD.0);
 
 impl Peers {
     /// Returns the foreign nodes that are due for a status request. `members` is the size of this node's ring. The
@@ -125,7 +127,7 @@ impl Peers {
         };
         let (accepted, others): (Vec<NodeId>, Vec<NodeId>) = ring.iter().partition(|node| is_accepted(node));
         let delay = ring.iter().map(|node| self[*node].contact.delay()).max().unwrap_or_default();
-        let has_waited = accepted.iter().all(|node| now.since(of(node).accepted_since) >= COMPANION_WAIT + delay * 2);
+        let has_waited = accepted.iter().all(|node| of(node).known_for(now) >= COMPANION_WAIT + delay * 2);
         others.iter().all(|node| has_waited && !of(node).hears_all(hosts, now)).then_some(accepted)
     }
 
