@@ -1,5 +1,6 @@
 //! When one side abandons a merge of two rings, the other side must not be delayed.
 
+use evensong_sim::contract::Player;
 use evensong_sim::failover::options;
 use evensong_sim::scenario::Scenario;
 
@@ -48,5 +49,18 @@ fn an_invited_node_that_pauses_during_a_merge_is_back_within_3_s_of_resuming() {
         scenario.pause(1, 2000);
         scenario.run(2000);
         scenario.wait_for_one_ring(3000);
+    }
+}
+
+/// Node 2 proposes the rescue while its statuses still list the silent node 1. Node 4 must accept that invitation,
+/// although it has to leave node 5 behind.
+#[test]
+fn a_rescue_replaces_a_silent_representative_in_one_change() {
+    let steps = "at 0: cut 1,2,3 - 4,5\nat 15: heal 2,3 - 4\nat 18: power-off 1\nend at 45";
+    let scenario = evensong_contract::parse(&format!("nodes 5\n{steps}")).expect("it is valid");
+    for run in 0..4 {
+        let history = Player::default().play(&scenario, evensong_contract::Engine::Evensong, run);
+        let rings = Vec::from_iter(history.records[1].views.iter().map(|view| view.members.to_string()));
+        assert!(rings.iter().all(|ring| ring != "2,3") && rings.last().is_some_and(|it| it == "2,3,4"), "{rings:?}");
     }
 }

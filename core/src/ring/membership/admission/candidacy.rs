@@ -71,8 +71,8 @@ pub struct Candidacy {
     delay: Span,
     /// Whether the contact has begun since the previous status.
     is_new: bool,
-    /// Since when the node has been in contact, without a change of its ring or of this node's.
-    known_since: Option<Instant>,
+    /// Since when the node has reached all members of this node's ring, without a change of either ring.
+    reaches_since: Option<Instant>,
     poll_until: Instant,
     /// Extra time on the timeouts in this module, for large clusters that poll less often than every `PERIOD`.
     slack: Span,
@@ -96,9 +96,9 @@ impl Candidacy {
         self.contact(now).map(|_| now.since(self.awoke))
     }
 
-    /// For how long the node has been in contact, without a change of its ring or of this node's.
-    pub fn known_for(&self, now: Instant) -> Span {
-        now.since(self.known_since.unwrap_or(now))
+    /// For how long the node has reached all members of this node's ring, without a change of either ring.
+    pub fn has_reached_for(&self, now: Instant) -> Span {
+        now.since(self.reaches_since.unwrap_or(now))
     }
 
     /// Whether the node is in contact and its latest status has `flag`.
@@ -202,14 +202,15 @@ impl Candidacy {
 
     /// Records the content of a fresh status. Returns the flags that are newly set; all flags count as new if the
     /// contact is new or the foreign node's ring has changed.
-    pub fn on_status(&mut self, status: Status, now: Instant) -> u16 {
+    pub fn on_status(&mut self, status: Status, own_ring: &[NodeId], now: Instant) -> u16 {
         let is_known = !std::mem::take(&mut self.is_new) && self.members == status.members;
         let raised = status.flags & !if is_known { self.flags } else { 0 };
         // An empty member list means that the sender still counts this node as a member of its ring.
         if status.members.is_empty() {
             self.contact = None;
         }
-        self.known_since = self.known_since.filter(|_| is_known).or(Some(now));
+        let reaches_all = own_ring.iter().all(|node| status.hears.binary_search(node).is_ok());
+        self.reaches_since = reaches_all.then(|| self.reaches_since.filter(|_| is_known).unwrap_or(now));
         self.imposed = Span::from_millis(status.probation_ms.into());
         (self.flags, self.members, self.hears) = (status.flags, status.members, status.hears);
         raised
@@ -224,7 +225,7 @@ impl Candidacy {
     /// failed. If the foreign node `is_to_blame`, its contact so far no longer counts.
     pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
-        self.known_since = None;
+        self.reaches_since = None;
         if is_to_blame {
             (self.contact, self.served) = Default::default();
         }

@@ -63,7 +63,7 @@ impl Membership {
             self.monitor.leases.on_candidate_promise(from, sent, Span::from_millis(status.promise_ms.into()));
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_disjoint), now);
-        let raised = self.peers.meet(from, run).candidacy.on_status(status, now);
+        let raised = self.peers.meet(from, run).candidacy.on_status(status, &self.members, now);
         // A status shows whether its sender takes part in the merge only if it answers a request that was sent after
         // the inviting join had been repeated. Before that, the sender may not have received the join. The proposer's
         // promises can hold that join back for some time.
@@ -194,8 +194,9 @@ impl Membership {
     pub(in crate::ring) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
         let Env { me, now, .. } = *call.env;
         let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
-        let is_from_proposer = self.peers[join.from].candidacy.members.first() == Some(&join.from);
         let is_invited = |node: &NodeId| join.proc.contains(node);
+        let first_host = self.peers[join.from].candidacy.members.iter().copied().find(is_invited);
+        let is_from_proposer = first_host == Some(join.from);
         let is_binding = self.members.iter().all(is_invited) || is_from_proposer && is_invited(&me);
         let accepts = is_binding && self.is_available() && self.peers.would_join(join.from, hosts, self.rank(), now);
         if accepts {

@@ -17,7 +17,7 @@ use crate::wire::status::flag;
 const FULL_RATE_PAIRS: u64 = 512;
 /// The most periods between two status requests to one node.
 const PERIODS_MAX: u64 = 32;
-/// How long after its own contact a candidate waits for a member of its ring that does not reach the whole host ring.
+/// How long a candidate that reaches the whole host ring waits for a member of its own ring that does not.
 /// That member's links come up with its next ping, and its contact shows in its next status.
 const COMPANION_WAIT: Span = Span(SEARCH_INTERVAL.0 + PERIOD.0);
 
@@ -127,7 +127,7 @@ impl Peers {
         };
         let (accepted, others): (Vec<NodeId>, Vec<NodeId>) = ring.iter().partition(|node| is_accepted(node));
         let delay = ring.iter().map(|node| self[*node].contact.delay()).max().unwrap_or_default();
-        let has_waited = accepted.iter().all(|node| of(node).known_for(now) >= COMPANION_WAIT + delay * 2);
+        let has_waited = accepted.iter().all(|node| of(node).has_reached_for(now) >= COMPANION_WAIT + delay * 2);
         others.iter().all(|node| has_waited && !of(node).hears_all(hosts, now)).then_some(accepted)
     }
 
