@@ -8,8 +8,9 @@
 //!   *holds* the token, unless another member is expected to send soon ([`senders`]). A hold lasts `totem.hold`, or
 //!   less on a leased ring (see `terms`).
 //!
-//! A member with a message ends either wait with a hold cancel. If a member lacks the capability `SENDER_HOLD`, the
-//! representative holds the token after `seqno_unchanged_const` rotations, as in corosync, and no rest exceeds one hop.
+//! A member with a message ends either wait with a hold cancel, and so does a member that misses a frame. If a member
+//! lacks the capability `SENDER_HOLD`, the representative holds the token after `seqno_unchanged_const` rotations, as
+//! in corosync, and no rest exceeds one hop.
 
 mod burst;
 mod cancels;

@@ -289,7 +289,8 @@ impl<M> Ring<M> {
         Some(())
     }
 
-    /// Another member has sent frames up to `seq`. If the token may be resting there, it is not late yet.
+    /// Another member has sent frames up to `seq`. If the token may be resting there, it is not late yet. This node
+    /// needs it for its own messages, and to request a frame that it misses.
     #[inline]
     fn on_frames(&mut self, sender: NodeId, seq: Seq, outputs: &mut Outputs) {
         if !self.hold.on_frames(sender, seq, self.env.now) {
@@ -299,7 +300,7 @@ impl<M> Ring<M> {
             let rotation = self.policy.base_rotation();
             self.sender.postpone(self.env.now + hold::longest_rest(rotation, &self.env) + rotation);
         }
-        if self.outbox.has_sendable() {
+        if self.outbox.has_sendable() || self.env.features.sender_hold && self.ordering.has_new_gap() {
             self.end_rest_elsewhere(outputs);
         }
     }

@@ -218,6 +218,12 @@ impl<M> Ordering<M> {
         self.missing.len()
     }
 
+    /// Whether a frame is missing although none was at the last visit, so that the token does not show the loss yet.
+    #[inline]
+    pub fn has_new_gap(&self) -> bool {
+        self.window.my_aru() != self.window.high() && self.missing.is_empty()
+    }
+
     /// This node has all frames of the current ring up to here.
     #[inline]
     pub fn aru(&self) -> Seq {

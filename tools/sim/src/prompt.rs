@@ -17,8 +17,6 @@ const MILLI: u64 = 1_000_000;
 const PROBES: usize = 16;
 /// The time for which a sender may keep a message, or the token that another sender has asked for.
 const REST: u64 = MILLI;
-/// The longest time for which the only sender keeps the token if nobody asks for it. A lost frame waits that long.
-const LONG_REST: u64 = 5 * MILLI;
 /// The minimum time before a token is retransmitted.
 const RESEND: u64 = 2 * MILLI;
 /// A token is retransmitted after this many rotation times without traffic.
@@ -53,7 +51,7 @@ impl World {
             self.run_until(self.now + MILLI);
         }
         let rng = &mut Rng::new(self.options.seed ^ self.now, 12);
-        let (mut lost, mut unrepaired_until) = (false, 0);
+        let mut lost = false;
         for _ in 0..PROBES {
             let rest = self.draw_idle_time(rng);
             self.run_until(self.now + rest);
@@ -63,12 +61,8 @@ impl World {
                 self.network.lose_one(rng.below(4 * runs as u64), rng.pick(&[1, runs as u64 - 1]));
             }
             // A token that the previous probe dropped may not have been retransmitted yet, so this probe also gets the
-            // time limit for a lost frame. So do further probes while the token may still rest at that frame's sender.
-            let is_unrepaired = lost || self.now < unrepaired_until;
-            self.probe_once(rng, rest, loses || is_unrepaired);
-            if loses {
-                unrepaired_until = self.now + LONG_REST;
-            }
+            // time limit for a lost frame.
+            self.probe_once(rng, rest, loses || lost);
             lost = loses;
             self.network.lose_one(0, 0);
             if self.wrong.is_some() {
@@ -204,6 +198,6 @@ impl World {
             return usual;
         }
         let retransmit_wait = (u64::from(self.totem.miss_count_const) + 3) * self.rotation();
-        usual + LONG_REST + retransmit_wait + 3 * RESEND.max(2 * RESEND_ROTATIONS * self.rotation())
+        usual + retransmit_wait + 3 * RESEND.max(2 * RESEND_ROTATIONS * self.rotation())
     }
 }
