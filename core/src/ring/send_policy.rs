@@ -89,6 +89,8 @@ pub struct SendPolicy {
     contended_until: Instant,
     /// What the latest visit sent. Its frames are this node's part of the token's `fcc`.
     sent: Sent,
+    /// When it did so.
+    sent_at: Instant,
     /// The frames that were waiting when the latest visit began: this node's part of the token's `backlog`.
     backlog: u32,
     light: LightSenders,
@@ -123,20 +125,25 @@ impl SendPolicy {
             many_small_visits: false,
             contended_until: Instant(0),
             sent: Sent::default(),
+            sent_at: Instant(0),
             backlog: 0,
             light: LightSenders::default(),
             backpressure: false,
         }
     }
 
-    /// Starts a new ring. Its links are mostly those of the previous one, so it inherits their measured capacity, and
-    /// whether relaying has gained. But a large visit whose token did not return may have ended that ring by
-    /// overloading a link. The next transfer then starts slowly.
+    /// Starts a new ring. Its links are mostly those of the previous one, so it inherits their measured capacity and
+    /// delay, and whether relaying has gained. But a large visit whose token stayed away may have ended that ring by
+    /// overloading a link. The next transfer then starts slowly. The controllers let no load add more than a quarter of
+    /// the timeout to a rotation, so a ring that has ended sooner was not overloaded.
     pub fn reset(&mut self, members: usize, env: &Env) {
-        let overloaded = (self.sent.frames > MAX_MESSAGES).then(|| self.bounds.initial());
+        let is_late = env.now.since(self.sent_at) > self.bounds.timeout / 4;
+        let overloaded = (self.sent.frames > MAX_MESSAGES && is_late).then(|| self.bounds.initial());
+        let path = if members > 1 { self.path.for_next_ring() } else { Path::default() };
         let capacity = overloaded.or(self.controller.capacity()).or(self.capacity);
         let policy = SendPolicy::with(self.selector, self.frame_size, self.socket_buffers, members as u64 - 1, env);
-        *self = SendPolicy { capacity, relay: self.relay.for_next_ring(), backpressure: self.backpressure, ..policy };
+        let relay = self.relay.for_next_ring();
+        *self = SendPolicy { capacity, path, relay, backpressure: self.backpressure, ..policy };
         self.inherit();
     }
 
@@ -349,7 +356,7 @@ impl SendPolicy {
         let count = token.fcc.saturating_sub(self.sent.frames).saturating_add(sent.frames);
         // corosync treats an `fcc` above `window_size` as an unlimited window.
         token.fcc = if env.is_adaptive() { count } else { count.min(config.window_size.max(token.fcc)) };
-        self.sent = sent;
+        (self.sent, self.sent_at) = (sent, env.now);
         if self.backpressure && regular && self.budget(env).is_some() {
             // corosync ignores evensong's backpressure, but sends only `window_size - fcc` frames. So set `fcc` such
             // that corosync sends only as many bytes per visit as on udpu. With visits that small, delaying the

@@ -51,6 +51,11 @@ impl Default for Path {
 }
 
 impl Path {
+    /// The estimate with which the next ring starts. If that ring is faster, its first rotation corrects it.
+    pub fn for_next_ring(&self) -> Path {
+        Path { base: self.base, ..Path::default() }
+    }
+
     /// The duration of a rotation without load; zero until it is known.
     pub fn base(&self) -> Span {
         self.base

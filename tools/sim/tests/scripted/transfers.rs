@@ -54,6 +54,26 @@ fn a_transfer_is_relayed_from_its_start_after_a_lull_and_on_a_new_ring() {
     assert!(times.iter().all(|ms| *ms < 10.0), "{times:?} ms");
 }
 
+/// A loaded rotation takes about twenty times the delay.
+#[test]
+fn a_transfer_goes_on_at_full_speed_when_a_node_leaves() {
+    for (delay_ms, moment_ms) in [(1, 600), (1, 607), (2, 900), (3, 1300)] {
+        let programs = vec![Spec::sender(1, 1, FLOOD, 20_000), Spec::reader(0, 1)];
+        let options = Options { steady: false, ..network(4, 1000, delay_ms * 1000, programs) };
+        let mut scenario = Scenario::loaded(options, moment_ms);
+        let received = |scenario: &mut Scenario| {
+            let before = scenario.program(1).stats.received;
+            scenario.run(50 * delay_ms);
+            scenario.program(1).stats.received - before
+        };
+        let before = received(&mut scenario);
+        scenario.stop(3);
+        scenario.wait_for_one_ring(3000);
+        let after = received(&mut scenario);
+        assert!(after >= before / 4 * 3, "{delay_ms} ms: {before} bytes, and then {after}");
+    }
+}
+
 #[test]
 fn a_flood_beside_a_light_sender_is_faster_than_on_corosync_and_delays_it_less() {
     for (nodes, delay_us) in [(3, 250), (5, 150), (3, 700)] {
