@@ -95,6 +95,8 @@ pub struct Monitor {
     pub sync: SyncWait,
     /// The ring's highest sequence number at the last check, and when it was seen to grow.
     high: (Seq, Instant),
+    /// The sender of that frame.
+    origin: NodeId,
     /// When the sequence number was last seen to grow in consecutive checks without a token visit in between.
     streamed: Instant,
     /// When the last round of status requests was due.
@@ -292,13 +294,18 @@ impl Monitor {
             member.responses.judge(contact.replied, contact.allowance(), now);
         }
         let (high, origin) = scene.high;
-        if std::mem::replace(&mut self.high.0, high) != high {
+        let (known, grew) = self.high;
+        if known != high {
+            self.high = (high, now);
+            let is_same_visit = std::mem::replace(&mut self.origin, origin) == origin;
             // Only growth in two consecutive checks indicates a long visit. The frames of a short visit arrive
-            // together, however late its token was.
-            let grew = std::mem::replace(&mut self.high.1, now);
-            if grew > self.leases.visit() && now.since(grew) <= STALL {
+            // together, however late its token was. Frames that the last token has counted belong to no later visit.
+            let is_new = grew > self.leases.visit() && self.leases.seq().is_none_or(|seq| seq.is_before(known));
+            if is_new && now.since(grew) <= STALL {
                 self.streamed = now;
-                self.leases.on_frames(origin, now);
+                if is_same_visit {
+                    self.leases.on_frames(origin, now);
+                }
             }
         }
         // Frames that came with the last token do not count.
