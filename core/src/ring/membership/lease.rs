@@ -499,9 +499,9 @@ impl Leases {
         member.lease_until.max(renewed.map_or(Instant(0), |at| at + terms.lease()))
     }
 
-    /// Makes a promise to `host`, a member of a ring that this node wants to join.
-    pub fn promise_as_candidate(&mut self, host: NodeId, until: Instant, now: Instant) {
-        self.promises.promise_as_candidate(host, until, now);
+    /// Makes a promise to `host`, a member of the ring `ring_seq`, which this node wants to join.
+    pub fn promise_as_candidate(&mut self, host: NodeId, ring_seq: u64, until: Instant, now: Instant) {
+        self.promises.promise_as_candidate(host, ring_seq, until, now);
     }
 
     /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`.

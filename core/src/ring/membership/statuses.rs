@@ -111,7 +111,7 @@ impl Membership {
                     let is_reply = peer.contact.replied > before.replied;
                     peer.candidacy.on_answer(is_reply, &peer.contact, terms, now);
                 }
-                demand = self.on_foreign_status(from, run, status, (sent, timely.is_some()), call).or(demand)
+                demand = self.on_foreign_status(from, run, ring, status, (sent, timely.is_some()), call).or(demand)
             }
         }
         if replies > 0 {

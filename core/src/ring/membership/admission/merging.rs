@@ -7,7 +7,7 @@
 
 use std::cmp::Reverse;
 
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{NodeId, RingId};
 
 use super::candidacy::{Rank, GAP, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
 use super::Merge;
@@ -46,6 +46,7 @@ impl Membership {
         &mut self,
         from: NodeId,
         run: Incarnation,
+        ring: RingId,
         status: Status,
         (sent, answers): (Instant, bool),
         call: &mut Call<'_>,
@@ -57,7 +58,7 @@ impl Membership {
         let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.shares_ring(*node));
         self.compare_config(from, &status, call);
         if status.flags & (flag::PROTECTED | flag::QUORATE) != 0 && answers {
-            self.promise_to_host(from, now);
+            self.promise_to_host(from, ring, now);
         }
         if self.rank_flags() != 0 {
             self.monitor.leases.on_candidate_promise(from, sent, Span::from_millis(status.promise_ms.into()));
@@ -129,14 +130,11 @@ impl Membership {
     /// be quorate without `host`. Where the quorum threshold has been lowered, the promise also prevents a second
     /// quorate ring. No promise is made if this node's own ring could be quorate, or during a membership change other
     /// than a merge with `host`.
-    fn promise_to_host(&mut self, host: NodeId, now: Instant) {
+    fn promise_to_host(&mut self, host: NodeId, ring: RingId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
-            self.monitor.leases.promise_as_candidate(
-                host,
-                now + CANDIDATE_PROMISE + self.peers[host].contact.spacing() * 2,
-                now,
-            );
+            let until = now + CANDIDATE_PROMISE + self.peers[host].contact.spacing() * 2;
+            self.monitor.leases.promise_as_candidate(host, ring.seq, until, now);
         }
     }
 

@@ -64,6 +64,14 @@ struct Promise {
     follows_token: bool,
 }
 
+/// A promise to a member of a ring that this node may join.
+#[derive(Clone, Copy, Debug, Default)]
+struct CandidatePromise {
+    until: Instant,
+    /// The latest ring that the holder has reported.
+    ring_seq: u64,
+}
+
 /// The promises that this node has made.
 #[derive(Debug, Default)]
 pub struct Promises {
@@ -71,9 +79,9 @@ pub struct Promises {
     /// The expiry of the promise that the last token visit made to all members. It is stored here and not per member,
     /// so that a visit takes constant time.
     by_token: Instant,
-    /// The promises that this node has made, as a candidate, to members of rings that it may join. They are not
-    /// released early; once both nodes are on one ring, they become ordinary promises.
-    as_candidate: BTreeMap<NodeId, Instant>,
+    /// The promises that this node has made, as a candidate, to members of rings that it may join. Only a leave message
+    /// releases one early. Once both nodes are on one ring, it becomes an ordinary promise.
+    as_candidate: BTreeMap<NodeId, CandidatePromise>,
     /// The expiry of the promises of the previous daemon on this machine, by holder.
     inherited: BTreeMap<NodeId, Instant>,
     /// The expiries in the record for the next daemon, and how far that covers `by_token`.
@@ -139,7 +147,7 @@ impl Promises {
         for (node, incarnation) in peers {
             assert!(self.may_promise(node), "a ring must be adopted before its token makes promises");
             let until = self.made.get(&node).map_or(now, |promise| promise.until);
-            let until = self.as_candidate.remove(&node).map_or(until, |candidate| candidate.max(until));
+            let until = self.as_candidate.remove(&node).map_or(until, |candidate| candidate.until.max(until));
             self.made.insert(node, Promise { until, incarnation, ring_seq, follows_token: true });
         }
     }
@@ -161,23 +169,24 @@ impl Promises {
         *promise = Promise { until: promise.until.max(until), incarnation, ring_seq, ..*promise };
     }
 
-    /// Makes a promise to `host`, a member of a ring that this node wants to join.
-    pub fn promise_as_candidate(&mut self, host: NodeId, until: Instant, now: Instant) {
+    /// Makes a promise to `host`, a member of the ring `ring_seq`, which this node wants to join.
+    pub fn promise_as_candidate(&mut self, host: NodeId, ring_seq: u64, until: Instant, now: Instant) {
         if self.may_promise(host) {
             self.needs_record |= Some(&until) > self.recorded.0.get(&host);
-            self.as_candidate.retain(|_, until| *until > now);
-            self.as_candidate.entry(host).and_modify(|end| *end = until.max(*end)).or_insert(until);
+            self.as_candidate.retain(|_, promise| promise.until > now);
+            let promise = self.as_candidate.entry(host).or_default();
+            *promise = CandidatePromise { until: promise.until.max(until), ring_seq: promise.ring_seq.max(ring_seq) };
         }
     }
 
     /// The expiry of this node's promise, as a candidate, to `host`.
     pub fn candidate_promise_until(&self, host: NodeId) -> Option<Instant> {
-        self.as_candidate.get(&host).copied()
+        self.as_candidate.get(&host).map(|promise| promise.until)
     }
 
     fn ends(&self) -> impl Iterator<Item = (NodeId, Instant)> + '_ {
         let made = self.made.iter().map(|(node, promise)| (*node, self.end_of(promise)));
-        made.chain(self.as_candidate.iter().map(|(node, until)| (*node, *until)))
+        made.chain(self.as_candidate.iter().map(|(node, promise)| (*node, promise.until)))
     }
 
     fn may_promise(&self, node: NodeId) -> bool {
@@ -221,6 +230,7 @@ impl Promises {
     /// drops nothing.
     pub fn on_leave(&mut self, node: NodeId, ring_seq: u64) {
         self.made.retain(|holder, promise| *holder != node || promise.ring_seq > ring_seq);
+        self.as_candidate.retain(|holder, promise| *holder != node || promise.ring_seq > ring_seq);
         self.needs_record |= self.recorded.0.contains_key(&node);
     }
 
@@ -252,9 +262,9 @@ impl Promises {
     /// Until when this node's promises as a candidate forbid a ring of these `members`. A candidate has missed the
     /// other nodes' rings, which may have moved the tie-breaker, so it assumes that any node could decide a tie.
     fn as_candidate_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
-        let candidate =
-            self.as_candidate.iter().filter(|(node, _)| members.binary_search(node).is_err()).map(|(_, until)| *until);
-        candidate.max().filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default()
+        let absent = self.as_candidate.iter().filter(|(node, _)| members.binary_search(node).is_err());
+        let last = absent.map(|(_, promise)| promise.until).max();
+        last.filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default()
     }
 
     /// Until when the previous daemon's promises keep a ring of these `members` from being quorate.
@@ -374,7 +384,7 @@ mod tests {
         let permit = promises.permit(&ids(&[1, 2]), &[], false, &three(), at(9)).expect("the permit was refused");
         promises.adopt(permit);
         promises.make(NodeId(3), RUN, 8, at(20));
-        promises.promise_as_candidate(NodeId(3), at(20), at(9));
+        promises.promise_as_candidate(NodeId(3), 8, at(20), at(9));
         promises.on_token(at(20));
         assert_eq!((promises.until(NodeId(3), RUN), promises.candidate_promise_until(NodeId(3))), (Some(at(8)), None));
     }
@@ -382,9 +392,20 @@ mod tests {
     #[test]
     fn a_candidate_keeps_its_promise_to_a_host_that_has_moved_on() {
         let mut promises = Promises::default();
-        promises.promise_as_candidate(NodeId(3), at(2), at(1));
+        promises.promise_as_candidate(NodeId(3), 8, at(2), at(1));
         promises.release(NodeId(3), RUN, 12);
         assert_eq!([[1, 2], [1, 3]].map(|ring| ask(&promises, &ring, 1)), [Err(at(2)), Ok(at(0))]);
+    }
+
+    #[test]
+    fn a_host_releases_a_candidate_with_its_leave_message_but_not_with_that_of_an_earlier_daemon() {
+        let mut promises = Promises::default();
+        promises.promise_as_candidate(NodeId(3), 8, at(2), at(1));
+        let permits = [4, 8].map(|ring_seq| {
+            promises.on_leave(NodeId(3), ring_seq);
+            ask(&promises, &[1, 2], 1)
+        });
+        assert_eq!(permits, [Err(at(2)), Ok(at(0))]);
     }
 
     #[test]
@@ -405,7 +426,7 @@ mod tests {
         assert_eq!(left(&mut promises), None);
         promises.make(NodeId(3), RUN, 8, at(9));
         assert_eq!(left(&mut promises), Some(vec![8400, 9200]));
-        promises.promise_as_candidate(NodeId(4), at(1), at(0));
+        promises.promise_as_candidate(NodeId(4), 8, at(1), at(0));
         assert_eq!(left(&mut promises), Some(vec![8400, 9200, 1200]));
     }
 
