@@ -73,6 +73,8 @@ pub struct Candidacy {
     is_new: bool,
     /// Since when the node has reached all members of this node's ring, without a change of either ring.
     reaches_since: Option<Instant>,
+    /// Since when its statuses have had `flag::ACCEPTED`.
+    accepted_since: Option<Instant>,
     poll_until: Instant,
     /// Extra time on the timeouts in this module, for large clusters that poll less often than every `PERIOD`.
     slack: Span,
@@ -99,6 +101,11 @@ impl Candidacy {
     /// For how long the node has reached all members of this node's ring, without a change of either ring.
     pub fn has_reached_for(&self, now: Instant) -> Span {
         now.since(self.reaches_since.unwrap_or(now))
+    }
+
+    /// For how long the node has reported that it is accepted, less the extra time between a large cluster's requests.
+    pub fn has_been_accepted_for(&self, now: Instant) -> Span {
+        now.since(self.accepted_since.unwrap_or(now)) - self.slack
     }
 
     /// Whether the node is in contact and its latest status has `flag`.
@@ -211,6 +218,8 @@ impl Candidacy {
         }
         let reaches_all = own_ring.iter().all(|node| status.hears.binary_search(node).is_ok());
         self.reaches_since = reaches_all.then(|| self.reaches_since.filter(|_| is_known).unwrap_or(now));
+        let is_accepted = status.flags & flag::ACCEPTED != 0;
+        self.accepted_since = is_accepted.then(|| self.accepted_since.filter(|_| is_known).unwrap_or(now));
         self.imposed = Span::from_millis(status.probation_ms.into());
         (self.flags, self.members, self.hears) = (status.flags, status.members, status.hears);
         raised
@@ -225,7 +234,7 @@ impl Candidacy {
     /// failed. If the foreign node `is_to_blame`, its contact so far no longer counts.
     pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
-        self.reaches_since = None;
+        (self.reaches_since, self.accepted_since) = (None, None);
         if is_to_blame {
             (self.contact, self.served) = Default::default();
         }

@@ -17,8 +17,8 @@ use crate::wire::status::flag;
 const FULL_RATE_PAIRS: u64 = 512;
 /// The most periods between two status requests to one node.
 const PERIODS_MAX: u64 = 32;
-/// How long a candidate that reaches the whole host ring waits for a member of its own ring that does not.
-/// That member's links come up with its next ping, and its contact shows in its next status.
+/// By how much a candidate can be ahead of a healthy *companion*, which is another member of its own ring. The
+/// companion's links come up with its next ping, and its contact shows in its next status.
 const COMPANION_WAIT: Span = Span(SEARCH_INTERVAL.0 + PERIOD.0);
 
 impl Peers {
@@ -119,16 +119,24 @@ impl Peers {
 
     /// The members of a foreign `ring` to admit to these `hosts`, or `None` while those members wait for each other.
     /// They join together, because the clients on one of them must not see another leave while the two are still
-    /// connected. A member that does not reach all `hosts` is left behind after `COMPANION_WAIT`.
+    /// connected. A companion is left behind if it is more than `COMPANION_WAIT` later than the others, because it does
+    /// not reach all `hosts` or loses requests. One that is only slow is awaited.
     fn accepted_of(&self, ring: &[NodeId], hosts: &[NodeId], now: Instant) -> Option<Vec<NodeId>> {
         let of = |node: &NodeId| &self[*node].candidacy;
         let is_accepted = |node: &NodeId| {
             of(node).says(flag::ACCEPTED, now) && of(node).members == ring && self.has_passed(*node, now)
         };
         let (accepted, others): (Vec<NodeId>, Vec<NodeId>) = ring.iter().partition(|node| is_accepted(node));
-        let delay = ring.iter().map(|node| self[*node].contact.delay()).max().unwrap_or_default();
-        let has_waited = accepted.iter().all(|node| of(node).has_reached_for(now) >= COMPANION_WAIT + delay * 2);
-        others.iter().all(|node| has_waited && !of(node).hears_all(hosts, now)).then_some(accepted)
+        // A companion's distance prolongs the wait, but its packet loss does not.
+        let distances = others.iter().map(|node| self[*node].contact.round_trip.limit());
+        let delay = accepted.iter().map(|node| self[*node].contact.delay()).chain(distances).max().unwrap_or_default();
+        let wait = COMPANION_WAIT + delay * 2;
+        let have_reached = accepted.iter().all(|node| of(node).has_reached_for(now) >= wait);
+        let have_waited = accepted.iter().all(|node| of(node).has_been_accepted_for(now) >= wait + PERIOD);
+        let is_left_behind = |node: &NodeId| {
+            have_reached && !of(node).hears_all(hosts, now) || have_waited && self[*node].contact.backoff > Span::ZERO
+        };
+        others.iter().all(is_left_behind).then_some(accepted)
     }
 
     /// Selects the nodes to admit: accepted candidates that are all in contact with each other. Unless the caller has
