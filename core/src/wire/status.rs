@@ -49,6 +49,10 @@ pub mod flag {
     pub const WAITING_FOR_MANY: u16 = 1 << 12;
     /// The sender has rejected a member for stalling the ring.
     pub const ACCUSES: u16 = 1 << 13;
+    /// This join lists a merged ring. Without the flag, any additional nodes are members that its sender still has.
+    pub const MERGES: u16 = 1 << 14;
+    /// The merged ring in this join has all members of the sender's quorate ring, so it will not withhold quorum.
+    pub const EXTENDS_QUORUM: u16 = 1 << 15;
 }
 
 /// A random number that identifies one run of a daemon.

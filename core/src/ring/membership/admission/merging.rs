@@ -15,6 +15,7 @@ use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
 use crate::ring::membership::cause::Cause;
+use crate::ring::membership::lease::Member;
 use crate::ring::membership::totem::state::{Demand, State};
 use crate::ring::membership::Membership;
 use crate::ring::notices;
@@ -29,6 +30,8 @@ const MERGE_TIMEOUT: Span = Span::from_millis(1200);
 /// must be shorter than `MERGE_TIMEOUT`: if the candidate has promised two rings and then joins one, its promise to the
 /// other has to expire before that merge times out.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
+/// The longest wait of a guest for the release of its promises. The rest of the merge needs the other half.
+const RELEASE_WAIT: Span = Span(MERGE_TIMEOUT.0 / 2);
 
 impl Membership {
     /// The status flags that determine the rank of this node's ring.
@@ -86,7 +89,11 @@ impl Membership {
                 self.probe(host, !self.peers[host].candidacy.says(flag::READY, now), call);
             }
             let host = self.peers.host(self.rank(), now).filter(|host| hosts.first() == Some(host));
-            if let Some(host) = host.filter(|host| self.is_accepted_by(*host, env)) {
+            if host.is_some() && self.peers[from].candidacy.contact(now) == Some(Span::ZERO) {
+                // A rescue must know that this node now reaches all hosts. It is proposed by the representative, or by
+                // the next member if the representative is the one that has failed.
+                hosts.iter().take(2).for_each(|it| self.send_status(*it, 0, None, call));
+            } else if let Some(host) = host.filter(|host| self.is_accepted_by(*host, env)) {
                 self.send_status(host, 0, None, call);
             }
         }
@@ -186,22 +193,35 @@ impl Membership {
         self.admission.timer.set(now + PERIOD);
     }
 
-    /// Accepts a foreign node's closed join if it invites this node into a higher-ranking ring, and returns whether it
-    /// did. This node then rejects the members of its own ring that are not invited. It does so only for the
-    /// proposer's own join, because another host can mistake an outdated join for a proposal, and repeat it.
-    pub(in crate::ring) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
+    /// Accepts a foreign join of a merge if it invites this node into a higher-ranking ring, and returns whether it
+    /// did. This node then rejects the members of its own ring that are not invited.
+    pub(in crate::ring) fn accept_invitation(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) -> bool {
         let Env { me, now, .. } = *call.env;
         let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
-        let is_invited = |node: &NodeId| join.proc.contains(node);
-        let first_host = self.peers[join.from].candidacy.members.iter().copied().find(is_invited);
-        let is_from_proposer = first_host == Some(join.from);
-        let is_binding = self.members.iter().all(is_invited) || is_from_proposer && is_invited(&me);
-        let accepts = is_binding && self.is_available() && self.peers.would_join(join.from, hosts, self.rank(), now);
+        let is_invited = mark.has(flag::MERGES) && join.proc.contains(&me);
+        // The other hosts keep repeating the invitation for a while if one of them has failed.
+        let mut invited = self.peers[join.from].candidacy.members.iter().filter(|node| join.proc.contains(node));
+        let is_possible = invited.all(|node| self.members.contains(node) || self.peers.is_in_contact(*node, now));
+        let accepts = is_invited
+            && is_possible
+            && self.is_available()
+            && self.peers.would_join(join.from, hosts, self.rank(), now);
         if accepts {
             self.reject_members(|node| !join.proc.contains(&node), Cause::Omitted, call);
             self.begin_merge(union(&join.proc, &[]), None, call.env);
+            self.admission.releases_due = if mark.has(flag::EXTENDS_QUORUM) { now } else { now + RELEASE_WAIT };
         }
         accepts
+    }
+
+    /// Until when a guest waits for the members that it has left behind. Each releases this node's promise as soon as
+    /// it has formed a ring of its own, and the merged ring then need not withhold quorum. Members that do not answer
+    /// are not awaited.
+    pub(in crate::ring) fn awaits_release_until(&self) -> Option<Instant> {
+        let will_release =
+            |it: &Member| it.rejected == Some(Cause::Omitted) && !it.released && !it.responses.is_missing();
+        let waits = self.admission.merge.is_some() && self.monitor.leases.all().any(|(_, it)| will_release(it));
+        waits.then_some(self.admission.releases_due)
     }
 
     /// Handles the closed join of a member or guest, which may start or abort a merge on this node.
@@ -224,7 +244,8 @@ impl Membership {
             Some(merge) if merge.members != join.proc => self.abort_merge(env),
             // Follow a merge that another member has begun. In a rescue only the join of the lowest remaining member
             // counts, or two members would keep restarting each other's failed merge.
-            None if (self.is_operational() || is_replacement || is_rescue && remaining.first() == Some(&join.from))
+            None if mark.has(flag::MERGES)
+                && (self.is_operational() || is_replacement || is_rescue && remaining.first() == Some(&join.from))
                 && join.proc.len() > remaining.len()
                 && remaining.iter().all(|node| join.proc.contains(node))
                 && join.proc.iter().filter(is_guest).all(is_admissible) =>

@@ -110,9 +110,7 @@ impl Membership {
     ) -> Option<Transition> {
         token.addrs.get(token.memb_index as usize).filter(|node| **node == call.env.me && !call.installing)?;
         self.adopt(token.ring, &token.addrs, permit, call);
-        // A member that has restarted or moved on may have been on another quorate ring since.
-        let is_intact = self.members.iter().all(|node| self.shares_ring(*node));
-        let owed = (!is_intact || !self.rule.extends_quorum(&token.addrs)).then(|| self.monitor.leases.owed());
+        let owed = (!self.extends_quorum(&token.addrs)).then(|| self.monitor.leases.owed());
         self.negotiation.sign(&mut token, call.env.own_terms(), self.exchange.incarnation, owed);
         self.origin(call).sign(&mut token);
         if !self.is_closed() {
@@ -121,6 +119,12 @@ impl Membership {
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
         Some(Transition::Commit(token))
+    }
+
+    /// Whether a ring of these `members` includes this node's quorate ring, so that it need not withhold quorum. A
+    /// member that has restarted or moved on may have been on another quorate ring since.
+    pub(in crate::ring) fn extends_quorum(&self, members: &[NodeId]) -> bool {
+        self.members.iter().all(|node| self.shares_ring(*node)) && self.rule.extends_quorum(members)
     }
 
     fn origin(&self, call: &Call<'_>) -> Origin<'_> {

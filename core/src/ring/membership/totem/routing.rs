@@ -38,7 +38,12 @@ enum Sender {
 impl Membership {
     /// The trailer of this node's joins and merge-detects; `None` unless its ring is leased.
     pub(in crate::ring) fn mark(&self) -> Option<Mark> {
-        let flags = if self.is_closed() && self.state == State::Gather { flag::CLOSED } else { 0 };
+        let flags = match &self.admission.merge {
+            _ if !self.is_closed() || self.state != State::Gather => 0,
+            Some(merge) if self.extends_quorum(&merge.members) => flag::CLOSED | flag::MERGES | flag::EXTENDS_QUORUM,
+            Some(_) => flag::CLOSED | flag::MERGES,
+            None => flag::CLOSED,
+        };
         let mark = Mark { flags, incarnation: self.exchange.incarnation, ring_seq: self.confirmed().seq };
         self.negotiation.is_leased.then_some(mark)
     }
@@ -101,15 +106,15 @@ impl Membership {
     fn route_join(&mut self, join: Join, mark: Option<Mark>, call: &mut Call<'_>) -> Option<Transition> {
         let (sender, closed) = (self.sender(&join, mark), mark.filter(|mark| mark.has(flag::CLOSED)));
         self.peers.on_mark(join.from, mark, call.env.now);
-        if sender == Sender::Foreign && closed.is_some() && self.accept_invitation(&join, call) {
-            return self.on_closed_join(join, call);
+        if let Some(mark) = closed.filter(|it| sender == Sender::Foreign && self.accept_invitation(&join, *it, call)) {
+            return self.on_closed_join(join, mark, call);
         }
         match (sender, closed) {
             (Sender::Member | Sender::Outdated, _) | (_, None) if !self.is_closed() => self.on_classic_join(join, call),
             (Sender::Member, None) => self.on_classic_join(join, call),
             (Sender::Member | Sender::Guest, Some(mark)) => {
                 self.on_proposal(&join, mark, call);
-                self.on_closed_join(join, call)
+                self.on_closed_join(join, mark, call)
             }
             (Sender::Outdated | Sender::Guest, _) => None,
             (Sender::Foreign, _) if mark.is_none() && self.is_open(call.env) => self.on_classic_join(join, call),
@@ -125,7 +130,7 @@ impl Membership {
         self.is_operational() || self.reprieve(env.me, env.now).is_some()
     }
 
-    fn on_closed_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
+    fn on_closed_join(&mut self, join: Join, mark: Mark, call: &mut Call<'_>) -> Option<Transition> {
         let lists = Lists::new(&join.proc, &[]);
         if self.state == State::Gather {
             self.round.count(join.from, lists);
@@ -134,7 +139,13 @@ impl Membership {
         // A member that proposes a different ring will not accept the commit token, so the gather must start again.
         let is_new = join.ring_seq >= self.ring.seq || matches!(&self.state, State::Commit(it) if *it != join.proc);
         self.state.committed().is_none_or(|members| is_new && members.contains(&join.from)).then(|| {
+            let was_committed = self.state.committed().is_some();
             self.shift_to_gather(call);
+            // That has ended any merge of the abandoned commit. The join may begin the next one, and need not be
+            // repeated: its sender can still have this node's agreement to the same ring.
+            if was_committed {
+                self.on_proposal(&join, mark, call);
+            }
             self.round.count(join.from, lists);
             self.announce(call)
         })
