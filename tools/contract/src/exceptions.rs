@@ -16,6 +16,10 @@ use crate::state::{Health, State};
 const FIVE_MINUTES: Duration = Duration::from_secs(300);
 /// The time that a cut-off node gets to give up quorum.
 const STEP_DOWN: Duration = Duration::from_millis(250);
+/// How much later a node may return if it waits for a member of its ring whose path is lossy.
+const COMPANION_DELAY: Duration = Duration::from_secs(2);
+/// For how long after the start of a stall a token that crosses a lossy link may still restart the failure timeout.
+const LATE_TOKEN: Duration = Duration::from_secs(1);
 /// Each ring's sequence number exceeds that of its predecessor by this much.
 const RING_STEP: u64 = 4;
 
@@ -197,9 +201,7 @@ pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
 ///
 /// Scenario: `token-passes-under-heavy-loss`.
 pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Duration {
-    let is_lossy = |state: &State| {
-        run.cluster.all().pairs().any(|(one, other)| (1..100).contains(&state.loss_between(one, other)))
-    };
+    let is_lossy = |state: &State| has_random_loss(run, state);
     let failure = run.cluster.failure();
     let counts =
         |stall: &&Period| length(stall) < failure && run.conditions.during((*stall).clone()).iter().any(is_lossy);
@@ -210,4 +212,44 @@ pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Dur
     let Some(removal) = stalls.iter().position(has_removal) else { return Duration::ZERO };
     let before: Duration = stalls[..removal].iter().filter(counts).map(length).sum();
     before.min(failure) * u32::from(before + length(&stalls[removal]) >= failure)
+}
+
+/// By how much `node` may be late in joining `ring` after this `wait`, because a member of its own ring has a lossy path.
+/// The two must not part while both can return, and only a wait shows that the other one cannot.
+///
+/// Scenario: `companion-loses-packets`.
+pub(crate) fn lossy_companion_wait(run: &Run<'_>, ring: &View, node: usize, wait: &Period) -> Duration {
+    let companions = run.view_at(node, wait.start).map(|own| own.members.without(node)).unwrap_or_default();
+    let is_lossy = |state: &State| {
+        companions.iter().any(|one| ring.members.iter().any(|other| (1..100).contains(&state.loss_between(one, other))))
+    };
+    COMPANION_DELAY * u32::from(run.conditions.during(wait.clone()).iter().any(is_lossy))
+}
+
+/// By how much `loser` may change later than `winner` if the link between them loses packets at random. Each side
+/// counts the timeout from its own last token, and no protocol can tell a node whether its last one has arrived.
+/// corosync's sides can differ by a whole token timeout, but do so less often, because it retransmits less.
+///
+/// Scenario: `two-nodes-lose-most-packets`.
+pub(crate) fn last_token_lead(run: &Run<'_>, winner: usize, loser: usize, overlap: &Period) -> Duration {
+    let states = run.conditions.during(run.with_lead(&(overlap.start..overlap.start)));
+    LATE_TOKEN * u32::from(states.iter().any(|state| (1..100).contains(&state.loss_between(winner, loser))))
+}
+
+/// By how much the `gap` of `receiver` may exceed its bound under random loss. A frame of the lossy node can reach only
+/// some of the others, which then deliver and count the failure timeout from there. They cannot tell that from a slow
+/// path on which a frame is being repaired, and must not remove a node for that.
+///
+/// Scenario: `token-passes-under-heavy-loss`.
+pub(crate) fn later_delivery_elsewhere(run: &Run<'_>, receiver: usize, gap: &Period) -> Duration {
+    let timeout = gap.start..gap.start + run.bounds(gap.end).failure;
+    let has_loss = run.conditions.during(timeout.clone()).iter().any(|state| has_random_loss(run, state));
+    let others = run.cluster.all().without(receiver) - run.causes(&timeout).explanations()[0];
+    let deliveries = others.iter().flat_map(|node| &run.record(node).deliveries).map(|(at, _)| *at);
+    let last = deliveries.filter(|at| has_loss && timeout.contains(at)).max();
+    last.map_or(Duration::ZERO, |at| at - gap.start)
+}
+
+fn has_random_loss(run: &Run<'_>, state: &State) -> bool {
+    run.cluster.all().pairs().any(|(one, other)| (1..100).contains(&state.loss_between(one, other)))
 }

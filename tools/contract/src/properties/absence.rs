@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::budget::has_used_up_budget;
-use crate::exceptions::{arbiter_wait, is_removed_again, promises_end};
+use crate::exceptions::{arbiter_wait, is_removed_again, lossy_companion_wait, promises_end};
 use crate::history::View;
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
@@ -83,7 +83,8 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
             || total <= bounds.longest_wait() + bounds.stall_limit && is_removed_again(run, node, period.start);
         let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
         let device = || arbiter_wait(run, node, period).max(arbiter_wait(run, member, period));
-        if is_late && total > bounds.back() + device() {
+        let companion = || lossy_companion_wait(run, ring, node, &(period.end.saturating_sub(total)..period.end));
+        if is_late && total > bounds.back() + device() + companion() {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
                 ring.members,

@@ -8,7 +8,7 @@
 //! own.
 
 use crate::bounds::Cause;
-use crate::exceptions::fault_count;
+use crate::exceptions::{fault_count, later_delivery_elsewhere};
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
 use crate::scenario::{Action, Step};
@@ -63,7 +63,12 @@ fn check_gaps(run: &Run<'_>) -> Option<String> {
     let of_pair = |(sender, receiver): (usize, usize)| {
         run.gaps(sender, receiver).into_iter().map(move |period| Gap { sender, receiver, period })
     };
-    let is_too_long = |gap: &Gap| gap.period.end > gap.allowed(run).end && fault_count(run, &gap.allowed(run)) == 1;
+    let is_too_long = |gap: &Gap| {
+        let allowed = gap.allowed(run);
+        gap.period.end > allowed.end
+            && gap.period.end > allowed.end + later_delivery_elsewhere(run, gap.receiver, &gap.period)
+            && fault_count(run, &allowed) == 1
+    };
     let long = Vec::from_iter(run.cluster.all().pairs().flat_map(of_pair).filter(is_too_long));
     // The ring may remove either end of a bad link, so a single fault can have two explanations, which each blame one
     // end. A gap is a violation only if some explanation blames neither of its nodes, and if every explanation leaves

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::exceptions::{arbiter_wait, resume_grace_end, void_promises_end};
+use crate::exceptions::{arbiter_wait, last_token_lead, resume_grace_end, void_promises_end};
 use crate::history::View;
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Period, Run};
@@ -34,8 +34,9 @@ pub fn check(run: &Run<'_>) -> Option<String> {
 /// such time is so short that it needs no comparison with corosync.
 pub fn longest_overlap(run: &Run<'_>) -> (Duration, bool) {
     let overlaps = overlaps(run);
-    let is_short = |Overlap { loser, period, .. }: &Overlap| {
-        length(period) <= run.bounds(period.start).at_once() + arbiter_wait(run, *loser, period)
+    let is_short = |Overlap { winner, loser, period }: &Overlap| {
+        let excused = arbiter_wait(run, *loser, period) + last_token_lead(run, *winner, *loser, period);
+        length(period) <= run.bounds(period.start).at_once() + excused
     };
     (overlaps.iter().map(|overlap| length(&overlap.period)).max().unwrap_or_default(), overlaps.iter().all(is_short))
 }

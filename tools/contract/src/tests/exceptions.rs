@@ -105,3 +105,30 @@ fn only_an_override_that_lowers_the_votes_allows_two_quorate_sides() {
         story.ring(8.0, &[3], false).ring(8.3, &[1, 2], true).ring(20.1, &[3], true).violated()
     });
 }
+
+#[test]
+fn a_node_may_wait_for_a_companion_with_a_lossy_path() {
+    let split = Story::named("companion-loses-packets").ring(10.8, &[4, 5], false).ring(11.2, &[1, 2, 3], true);
+    assert_bound(Return, [19.9, 20.1], |at| split.clone().ring(at, &[1, 2, 3, 4, 5], true).violated());
+}
+
+#[test]
+fn the_ends_of_a_lossy_link_may_change_a_second_further_apart() {
+    let changed = |at| {
+        let story = Story::of("nodes 2; two_node; at 0: lose 95% 1 - 2; end at 20");
+        story.ring(6.7, &[1], true).ring(at, &[2], true)
+    };
+    assert_bound(OneQuorateSide, [8.1, 8.3], |at| changed(at).beside(&changed(6.7)));
+}
+
+/// *F* + 2 s is 10.03 s. Node 2 delivers for 4 s longer than node 1.
+#[test]
+fn under_random_loss_a_gap_counts_from_the_last_delivery_of_any_healthy_node() {
+    let stalled = |fault: &str, until: f64| {
+        let mut story = Story::of(&format!("nodes 3; at 0: {fault} 3 - *; end at 30")).stall(4.0, until);
+        story.history.records[0].deliveries.retain(|(at, _)| *at >= time(until));
+        story.ring(until - 0.1, &[3], false).ring(until, &[1, 2], true).violated()
+    };
+    assert_bound(BoundedGap, [14.0, 14.25], |until| stalled("lose 90%", until));
+    assert_bound(BoundedGap, [10.0, 10.25], |until| stalled("cut", until));
+}
