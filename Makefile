@@ -36,6 +36,8 @@ seeds = $$((($(1) + $(ONE_IN) - 1) / $(ONE_IN)))
 SIM = $(CARGO) run -q --profile plain -p evensong-sim --
 # The searches of the membership contract, each with its number of seeds.
 SEARCHES = faults:1000 slow:200 longer:200 operator:200 network:200
+# The seeds of each scenario file. `make test` plays seed 0.
+SCENARIO_SEEDS = 20
 # libknet has fixed times of its own, so corosync does not pass the search with longer timeouts.
 SELF_CHECKS = $(filter-out longer:%,$(SEARCHES))
 
@@ -178,7 +180,7 @@ help:
 	@echo 'The simulator:'
 	@echo '  make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo '  make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
-	@echo '  make sim-contract  the membership contract: the random searches, and the explorer at depth two'
+	@echo '  make sim-contract  the membership contract: the searches, more seeds of the scenarios, and the explorer'
 	@echo '  make sim-failover  50,000 simulated clusters with one bad node'
 	@echo '  make sim-relay     20,000 simulated clusters that relay bulk data under faults'
 	@echo '  make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
@@ -348,7 +350,8 @@ sim-check:
 sim-contract:
 	@status=0; for run in $(SEARCHES:%=search:%) $(SELF_CHECKS:%=self-check:%); do set -- $$(echo $$run | tr : ' '); \
 	    $(SIM) contract $$1 --kind $$2 --seeds $(call seeds,$$3) || status=1; \
-	done; $(SIM) contract explore --depth 2 --one-in $(ONE_IN) && exit $$status
+	done; $(SIM) contract scenarios --seed 1 --seeds $(call seeds,$(SCENARIO_SEEDS)) || status=1; \
+	$(SIM) contract explore --depth 2 --one-in $(ONE_IN) && exit $$status
 
 # $(call run_in_lab,FILTER)
 run_in_lab = EVENSONG_REQUIRE_ALL=1 EVENSONG_KIND='$(KIND)' EVENSONG_SEED='$(SEED)' EVENSONG_SCHEDULES='$(SCHEDULES)' \

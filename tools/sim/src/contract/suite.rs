@@ -1,7 +1,7 @@
 //! The `contract` commands, which play sets of scenarios against the membership contract
 //! (`docs/internals/CONTRACT.md`).
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 
 use evensong_contract::parallel::{cores, in_order};
@@ -38,7 +38,14 @@ struct Seeds {
 #[derive(Debug, clap::Subcommand)]
 enum Suite {
     /// The files in tools/contract/scenarios.
-    Scenarios,
+    Scenarios {
+        /// First seed of the timing and of the lost packets.
+        #[arg(long, default_value_t = 0)]
+        seed: u64,
+        /// Number of seeds for each file.
+        #[arg(long, default_value_t = 1)]
+        seeds: u64,
+    },
     /// Random schedules.
     Search(Seeds),
     /// The same checks on emulated corosync, which must find no violation.
@@ -121,7 +128,7 @@ impl Contract {
         match &self.suite {
             Suite::Search(seeds) => Ok(self.search(&seeds.kind.to_string(), seeds, Engine::Evensong)),
             Suite::SelfCheck(seeds) => Ok(self.search(&format!("self-check/{}", seeds.kind), seeds, Engine::Corosync)),
-            Suite::Scenarios => self.files(),
+            Suite::Scenarios { seed, seeds } => self.files(*seed..seed.saturating_add(*seeds)),
             Suite::Explore { depth, cluster, one_in } => self.explore(usize::from(*depth), cluster, *one_in),
             Suite::Play { file, kind, seed, run, rest_early, idle, trace } => {
                 let player =
@@ -141,20 +148,23 @@ impl Contract {
         self.conclude(suite, seeds.count(), &failed)
     }
 
-    fn files(&self) -> Result<bool, String> {
-        let (files, player) = (evensong_contract::scenario_files(), Player::default());
+    fn files(&self, seeds: Range<u64>) -> Result<bool, String> {
+        let files = evensong_contract::scenario_files();
         let scenarios: Vec<Scenario> = files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
-        let failed = failures(scenarios.iter().cloned(), |scenario| Played {
-            violations: check_both(&scenario, player),
-            number: 0,
-            scenario,
-            player,
-            search: None,
+        let runs = scenarios.iter().flat_map(|scenario| seeds.clone().map(|seed| (scenario.clone(), seed)));
+        let mut failed = failures(runs, |(scenario, seed)| {
+            let player = Player { seed, ..Player::default() };
+            // One seed validates the checks. With more, corosync's comparison with itself would raise false alarms.
+            let violations = if seed == seeds.start { check_both(&scenario, player) } else { check(&scenario, player) };
+            Played { violations, number: seed, scenario, player, search: None }
         });
         let mut passed = true;
         for (file, scenario) in files.iter().zip(&scenarios) {
-            let own = failed.iter().find(|run| run.scenario == *scenario).map_or(&[][..], std::slice::from_ref);
-            passed &= self.conclude(&file.file_stem().unwrap_or_default().to_string_lossy(), 1, own);
+            let (own, others): (Vec<Played>, Vec<Played>) =
+                failed.into_iter().partition(|run| run.scenario == *scenario);
+            let name = file.file_stem().unwrap_or_default().to_string_lossy();
+            passed &= self.conclude(&name, seeds.clone().count(), &own);
+            failed = others;
         }
         Ok(passed)
     }
