@@ -42,11 +42,12 @@ fn outputs(recordings: &[Recording], is: impl Fn(&Output) -> bool) -> usize {
 #[test]
 fn a_node_under_faults_replays_to_the_same_outputs() {
     for profile in [Profile::Mixed, Profile::ReaderFaults, Profile::Saf] {
-        let runs = (1..=3).map(|seed| record_and_replay(Options::draw(seed, profile, Some(3))));
-        let recordings: Vec<Recording> = runs.flat_map(|world| world.recordings).collect();
-        // Without faults, the daemon of each of the three runs installs only two or three rings, so more than ten in
-        // total show that faults have occurred.
-        assert!(outputs(&recordings, |output| matches!(output, Output::StoreRingSeq { .. })) > 10, "{profile:?}");
+        let runs = Vec::from_iter((1..=8).map(|seed| record_and_replay(Options::draw(seed, profile, Some(3)))));
+        // Without faults, a daemon installs only two or three rings. Chance decides which runs have faults that hit it.
+        let rings = |world: &World| outputs(&world.recordings, |output| matches!(output, Output::StoreRingSeq { .. }));
+        let rings = Vec::from_iter(runs.iter().map(rings));
+        assert!(rings.iter().filter(|count| **count > 3).count() >= 2, "{profile:?}: {rings:?}");
+        let recordings: Vec<Recording> = runs.into_iter().flat_map(|world| world.recordings).collect();
         assert!(count(&recordings, |call| matches!(call, Call::Submit { .. })) > 100, "{profile:?}");
         assert!(outputs(&recordings, |output| matches!(output, Output::Send { .. })) > 1000, "{profile:?}");
     }
