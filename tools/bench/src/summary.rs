@@ -10,24 +10,18 @@ const FAILOVER: &[Line] = &[
     ("A crashed daemon is out after", "failover", "3 nodes, defaults: daemon killed, new membership"),
     ("A silent host is out after", "failover", "3 nodes, defaults: silent host, new membership"),
     ("The same with `failure_timeout_ms: 1000`", "failover", "3 nodes, 1 s timeout: silent host, new membership"),
-    (
-        "Messages on time beside a flapping node, with a stall budget",
-        "failover",
-        "3 nodes, defaults: flapping node, service",
-    ),
     ("Messages on time beside a node with 30 % loss", "failover", "3 nodes, defaults: node with 30 % loss, service"),
+    ("Messages on time beside a flapping node", "failover", "3 nodes, defaults: flapping node, service"),
 ];
 
-/// The documentation also shows a larger ring, in which the default timeouts are longer.
-const FAILOVER_16: &[Line] = &[
+/// The documentation also shows a stall budget, and a larger ring, in which the default timeouts are longer.
+const MORE_FAILOVER: &[Line] = &[
+    ("The same with a stall budget", "failover", "3 nodes, stall budget: flapping node, service"),
     ("16 nodes: a crashed daemon is out after", "failover", "16 nodes, defaults: daemon killed, new membership"),
     ("16 nodes: a silent host is out after", "failover", "16 nodes, defaults: silent host, new membership"),
-    (
-        "16 nodes: messages on time beside a flapping node, with a stall budget",
-        "failover",
-        "16 nodes, defaults: flapping node, service",
-    ),
-    ("16 nodes: the same beside 30 % loss", "failover", "16 nodes, defaults: node with 30 % loss, service"),
+    ("16 nodes: messages on time beside 30 % loss", "failover", "16 nodes, defaults: node with 30 % loss, service"),
+    ("16 nodes: the same beside a flapping node", "failover", "16 nodes, defaults: flapping node, service"),
+    ("16 nodes: the same with a stall budget", "failover", "16 nodes, stall budget: flapping node, service"),
 ];
 
 /// The usual deployment, which is three nodes on encrypted knet.
@@ -155,7 +149,7 @@ const CLASSIC: &[Line] = &[
 /// The name of each table in the documentation, and its groups of lines.
 const TABLES: [(&str, &[&[Line]]); 8] = [
     ("readme", &[README]),
-    ("headline", &[FAILOVER, FAILOVER_16, USUAL, EXTREMES]),
+    ("headline", &[FAILOVER, MORE_FAILOVER, USUAL, EXTREMES]),
     ("everyday", &[EVERYDAY]),
     ("cpu", &[CPU]),
     ("large", &[LARGE]),
