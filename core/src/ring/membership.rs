@@ -276,9 +276,9 @@ impl Membership {
 
     /// The ring's path limits its packet rate, so status requests must leave room for the token and the data.
     #[cold]
-    pub fn slow_down(&mut self) {
+    pub fn slow_down(&mut self, now: Instant) {
         let Some(terms) = self.monitor.leases.terms else { return };
-        self.monitor.leases.active().for_each(|(node, _)| self.peers.entry(node).contact.slow_down(terms));
+        self.monitor.leases.active().for_each(|(node, _)| self.peers.entry(node).contact.slow_down(terms, now));
     }
 
     /// Records what the service synchronization is waiting for.

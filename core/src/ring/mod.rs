@@ -439,7 +439,7 @@ impl<M> Ring<M> {
         let rested = self.hold.take_rested(token);
         let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), rested, env.now);
         if self.sender.is_limited() {
-            self.membership.slow_down();
+            self.membership.slow_down(env.now);
         }
         log_any(outputs, LogLevel::Warning, took.and_then(|took| notices::late_token(took, &env.config)));
         self.membership.set_idle(new == 0 || token.relay, env);

@@ -10,12 +10,14 @@ use crate::time::Span;
 pub const QUICK_COPIES: u32 = 2;
 /// Behind a limit, each further copy waits this long. The time follows no timeout, because it stands for a packet rate:
 /// about the one at which corosync retransmits with its default timers.
-pub const PAUSE: Span = Span::from_millis(500);
-/// A *futile* rotation needs more than the quick copies. It weighs as much as this many rotations without loss, because
-/// a limit lets several pass after each pause.
+pub const PAUSE: Span = Span::from_millis(900);
+/// A *futile* copy is one beyond the quick copies. It weighs as much as this many rotations without loss, because a
+/// limit lets several pass after each pause.
 const FUTILE: u32 = 8;
-/// Eight futile rotations show a limit. An outage causes only one, and 30 % of random loss hardly ever causes so many
-/// in a row.
+/// No more futile copies count in one rotation, because an outage causes any number of them.
+const FUTILE_MAX: u32 = 3;
+/// Eight futile copies in close succession show a limit. They take three rotations, so the ring slows down before it has
+/// fallen far behind. 30 % of random loss hardly ever causes so many.
 const LIMITED: u32 = 8 * FUTILE;
 /// The evidence outlasts a few lucky copies.
 const EVIDENCE_MAX: u32 = 4 * LIMITED;
@@ -32,10 +34,12 @@ impl RateLimit {
     #[inline]
     pub fn on_rotation(&mut self, copies: u32, idle: bool) {
         self.evidence = match copies {
-            0 => self.evidence.saturating_sub(1),
+            // Without the pauses, a limit lets hardly any rotation pass.
+            0 if !self.is_evident() => self.evidence / 2,
+            0 => self.evidence - 1,
             _ if idle => self.evidence,
             1..=QUICK_COPIES => self.evidence * 3 / 4,
-            _ => (self.evidence + FUTILE).min(EVIDENCE_MAX),
+            _ => (self.evidence + FUTILE * (copies - QUICK_COPIES).min(FUTILE_MAX)).min(EVIDENCE_MAX),
         };
     }
 
@@ -58,9 +62,18 @@ mod tests {
             limit.is_evident()
         };
         assert_eq!(
-            [after(7, 6), after(1, 6), after(100, 3), after(4, 1), after(20, 0)],
+            [after(2, 6), after(1, 6), after(100, 3), after(4, 1), after(20, 0)],
             [false, true, true, true, false]
         );
+    }
+
+    #[test]
+    fn outages_with_service_between_them_show_no_limit() {
+        let mut limit = RateLimit::default();
+        for copies in [40, 0].repeat(100) {
+            limit.on_rotation(copies, false);
+            assert!(!limit.is_evident());
+        }
     }
 
     /// A node that loses 30 % in each direction costs a rotation the copies of two hops.

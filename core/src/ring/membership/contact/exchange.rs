@@ -20,6 +20,9 @@ const JITTER: Span = Span::from_millis(50);
 const BACKOFF_TICKS: u64 = 4;
 /// The least number of requests in a failure timeout. That is about the rate at which corosync retransmits a token.
 const REQUESTS_MIN: u64 = 10;
+/// The number of requests in a failure timeout on a path that limits its packet rate. corosync sends none, so they are
+/// as few as renew a lease although two of them are lost.
+const REQUESTS_LIMITED: u64 = 4;
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +70,8 @@ pub struct Contact {
     /// The longer of the backoff and the round trip, up to `longest_spacing`. See `on_sign` for a round trip that is
     /// still open.
     spacing: Span,
+    /// Until when the path is known to limit its packet rate. Replies do not shorten the backoff meanwhile.
+    limited: Instant,
 }
 
 impl Contact {
@@ -106,15 +111,15 @@ impl Contact {
         self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
     }
 
-    /// Sets the longest backoff, because the path limits its packet rate.
-    pub fn slow_down(&mut self, terms: Terms) {
-        self.backoff = terms.ticks(BACKOFF_TICKS);
-        self.spacing = self.spacing.max(self.backoff);
+    /// Sends the fewest requests for a failure timeout, because the path limits its packet rate.
+    pub fn slow_down(&mut self, terms: Terms, now: Instant) {
+        self.backoff = terms.timeout / REQUESTS_LIMITED;
+        (self.spacing, self.limited) = (self.backoff, now + terms.timeout);
     }
 
     /// Records a request. A healthy ring sends none, so trouble that has ended a failure timeout ago is forgotten here.
     pub fn on_request(&mut self, terms: Option<Terms>, now: Instant) {
-        if terms.is_none_or(|terms| now.since(self.asked) > terms.timeout) {
+        if self.limited <= now && terms.is_none_or(|terms| now.since(self.asked) > terms.timeout) {
             (self.backoff, self.spacing, self.unanswered) = Default::default();
             self.round_trip.forget_peak();
         }
@@ -134,13 +139,16 @@ impl Contact {
     /// an earlier one got no reply. An outage is no sign of a limited rate, and ends the backoff.
     fn on_reply(&mut self, sent: Instant, terms: Option<Terms>, now: Instant) {
         let has_loss = std::mem::take(&mut self.unanswered) > 1 && sent >= self.asked;
-        self.backoff = match terms.filter(|terms| sent.since(self.replied) < terms.round()) {
+        let since_reply = sent.since(std::mem::replace(&mut self.replied, sent));
+        self.round_trip.record(now.since(sent));
+        if now < self.limited {
+            return;
+        }
+        self.backoff = match terms.filter(|terms| since_reply < terms.round()) {
             Some(terms) if has_loss => (self.backoff + terms.ticks(1)).min(terms.ticks(BACKOFF_TICKS)),
-            Some(terms) => self.backoff - terms.ticks(1) / 4,
+            Some(terms) => self.backoff.min(terms.ticks(BACKOFF_TICKS)) - terms.ticks(1) / 4,
             None => Span::ZERO,
         };
-        self.replied = sent;
-        self.round_trip.record(now.since(sent));
         self.spacing = self.backoff.max(now.since(sent)).min(terms.map_or(Span::ZERO, longest_spacing));
     }
 
