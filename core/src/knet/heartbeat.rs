@@ -136,6 +136,11 @@ impl Heartbeat {
         self.watched && !self.early_ping
     }
 
+    /// Whether extra pings are rationed, because this is the last good link and the token has been late.
+    pub fn is_rationed(&self) -> bool {
+        self.is_rationed
+    }
+
     pub fn answered(&self) -> Option<Instant> {
         self.pings.answered()
     }

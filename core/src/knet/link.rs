@@ -214,6 +214,20 @@ impl Link {
         counters.latency_max = counters.latency_max.max(mean);
     }
 
+    /// The least time between two checks of the MTU, each of which rides on a ping.
+    fn verify_interval(&self) -> Span {
+        if self.heartbeat.is_rationed() && self.quality.is_impaired() {
+            // If the link's packet rate is limited, the probes and their repeats displace the ring's frames. By default
+            // this is the token timeout, which leaves the rest of the failure timeout to find a lower MTU.
+            self.settings.ping_timeout * 2
+        } else if self.heartbeat.is_measuring() {
+            // Pings that measure link quality are frequent, and a probe with each would itself load the link.
+            self.settings.ping_interval
+        } else {
+            Span::ZERO
+        }
+    }
+
     fn probe_deadline(&self, all: &Settings) -> Option<Instant> {
         let rounds = (all.peers.len().saturating_sub(1) / PEERS_PER_MTU_INTERVAL).max(1);
         let interval = Span(all.pmtud_interval.0.saturating_mul(rounds as u64));
@@ -230,9 +244,7 @@ impl Link {
     pub fn advance(&mut self, seq: u16, local: &mut Local, now: Instant) {
         self.report(local);
         let mut ping = self.heartbeat.next_ping(&self.settings) <= now;
-        // Pings that measure link quality are frequent, and an MTU probe with each would itself load the link. Such
-        // pings therefore trigger at most one check of the MTU per `ping_interval`.
-        let may_verify = !self.heartbeat.is_measuring() || now.since(self.verified) >= self.settings.ping_interval;
+        let may_verify = now.since(self.verified) >= self.verify_interval();
         if ping && may_verify && std::mem::take(&mut self.sent_large) {
             self.verified = now;
             self.pmtu.verify();

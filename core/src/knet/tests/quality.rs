@@ -260,6 +260,27 @@ fn while_the_token_is_late_the_last_link_gets_few_extra_pings() {
     assert!(pings(&pair) - before <= 3 * 60, "{}", pings(&pair) - before);
 }
 
+/// The token timeout is 3 s, and the failure timeout 6.6 s.
+#[test]
+fn while_the_token_is_late_a_lossy_link_gets_few_probes_but_follows_its_mtu() {
+    let mut pair = lossy_pair([10; 2], 1);
+    let run = |pair: &mut Pair, ms: usize| {
+        for _ in 0..ms / 200 {
+            pair.send(2, &status());
+            pair.send(0, &[0xff; 1200]);
+            pair.run(200);
+        }
+        pair.engines[0].stats().links[0].2.pmtu.tx_packets
+    };
+    let before = run(&mut pair, 30_000);
+    assert!(pair.events().iter().any(|event| matches!(event, Event::Impaired(..))));
+    let probes = run(&mut pair, 60_000) - before;
+    assert!(probes < 60, "{probes}");
+    pair.path_mtu[0] = 1000;
+    run(&mut pair, 6000);
+    assert!(pair.events().iter().any(|event| matches!(event, Event::LinkMtu { to: ..=946, .. })));
+}
+
 #[test]
 fn after_a_total_outage_three_pongs_bring_a_link_up() {
     for ms in [2000, 30_000] {
