@@ -375,9 +375,9 @@ impl Leases {
     }
 
     /// A candidate has answered the frame that this node sent at `sent`, with a promise that lasts `time`, counted from
-    /// `sent`.
+    /// `sent`. A promise to an earlier ring does not count, because the candidate may have dropped it.
     pub fn on_candidate_promise(&mut self, node: NodeId, sent: Instant, time: Span) {
-        let Some(terms) = self.terms else { return };
+        let Some(terms) = self.terms.filter(|_| sent >= self.since) else { return };
         self.from_candidates.retain(|_, until| *until > sent);
         let until = self.from_candidates.entry(node).or_default();
         *until = (*until).max(sent + terms.lease_of(time.min(terms.longest_promise())));
@@ -502,6 +502,11 @@ impl Leases {
     /// Makes a promise to `host`, a member of the ring `ring_seq`, which this node wants to join.
     pub fn promise_as_candidate(&mut self, host: NodeId, ring_seq: u64, until: Instant, now: Instant) {
         self.promises.promise_as_candidate(host, ring_seq, until, now);
+    }
+
+    /// See [`Promises::release_candidate`].
+    pub fn release_candidate(&mut self, host: NodeId, ring_seq: u64) {
+        self.promises.release_candidate(host, ring_seq);
     }
 
     /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`.

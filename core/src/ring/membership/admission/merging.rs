@@ -60,8 +60,10 @@ impl Membership {
         }
         let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.shares_ring(*node));
         self.compare_config(from, &status, call);
-        if status.flags & (flag::PROTECTED | flag::QUORATE) != 0 && answers {
-            self.promise_to_host(from, ring, now);
+        match status.flags & (flag::PROTECTED | flag::QUORATE) {
+            0 if status.flags & flag::SETTLED != 0 => self.monitor.leases.release_candidate(from, ring.seq),
+            1.. if answers => self.promise_to_host(from, ring, now),
+            _ => {}
         }
         if self.rank_flags() != 0 {
             self.monitor.leases.on_candidate_promise(from, sent, Span::from_millis(status.promise_ms.into()));

@@ -79,8 +79,8 @@ pub struct Promises {
     /// The expiry of the promise that the last token visit made to all members. It is stored here and not per member,
     /// so that a visit takes constant time.
     by_token: Instant,
-    /// The promises that this node has made, as a candidate, to members of rings that it may join. Only a leave message
-    /// releases one early. Once both nodes are on one ring, it becomes an ordinary promise.
+    /// The promises that this node has made, as a candidate, to members of rings that it may join. One ends early if its
+    /// holder has left or has lost its majority. Once both nodes are on one ring, it becomes an ordinary promise.
     as_candidate: BTreeMap<NodeId, CandidatePromise>,
     /// The expiry of the promises of the previous daemon on this machine, by holder.
     inherited: BTreeMap<NodeId, Instant>,
@@ -176,6 +176,15 @@ impl Promises {
             self.as_candidate.retain(|_, promise| promise.until > now);
             let promise = self.as_candidate.entry(host).or_default();
             *promise = CandidatePromise { until: promise.until.max(until), ring_seq: promise.ring_seq.max(ring_seq) };
+        }
+    }
+
+    /// Drops the promise as a candidate to `host`, which has settled on the later ring `ring_seq` and has no majority
+    /// there. It has then discarded the promises of all candidates, and accepts none until its next ring.
+    pub fn release_candidate(&mut self, host: NodeId, ring_seq: u64) {
+        if self.as_candidate.get(&host).is_some_and(|promise| promise.ring_seq < ring_seq) {
+            self.as_candidate.remove(&host);
+            self.needs_record = true;
         }
     }
 
