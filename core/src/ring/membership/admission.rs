@@ -36,6 +36,8 @@ pub struct Merge {
     proposer: NodeId,
     /// When all nodes must have agreed. Only the proposer has this deadline; the other nodes wait longer.
     deadline: Option<Instant>,
+    /// Until when this node, as a guest, may wait for the members that it has left behind to release its promises.
+    releases_due: Instant,
 }
 
 /// This node's admission state, both as a member of a host ring and as a candidate.
@@ -48,8 +50,6 @@ pub struct Admission {
     pub is_protected: bool,
     /// Whether this node was a guest of the last merge that began since its ring was installed.
     pub is_guest: bool,
-    /// Until when this node, as a guest, may wait for the members that it has left behind to release its promises.
-    releases_due: Instant,
     /// The ring that another member has proposed without a `reprieve`. This node then grants none for that ring.
     demanded: Vec<NodeId>,
     /// Whether a merge has been abandoned since the last ring was installed.

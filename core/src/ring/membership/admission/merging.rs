@@ -30,8 +30,6 @@ const MERGE_TIMEOUT: Span = Span::from_millis(1200);
 /// must be shorter than `MERGE_TIMEOUT`: if the candidate has promised two rings and then joins one, its promise to the
 /// other has to expire before that merge times out.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
-/// The longest wait of a guest for the release of its promises. The rest of the merge needs the other half.
-const RELEASE_WAIT: Span = Span(MERGE_TIMEOUT.0 / 2);
 
 impl Membership {
     /// The status flags that determine the rank of this node's ring.
@@ -179,20 +177,26 @@ impl Membership {
     }
 
     fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
-        let round_trip = members.iter().map(|node| self.peers[*node].contact.delay()).max().unwrap_or_default();
-        let timeout = MERGE_TIMEOUT + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2;
-        self.begin_merge(members, Some(env.now + timeout), env);
+        let deadline = env.now + self.merge_timeout(&members, env);
+        self.begin_merge(members, Some(deadline), env);
         Demand::Gather
     }
 
+    /// The time that these `members` get to agree on their ring.
+    fn merge_timeout(&self, members: &[NodeId], env: &Env) -> Span {
+        let round_trip = members.iter().map(|node| self.peers[*node].contact.delay()).max().unwrap_or_default();
+        MERGE_TIMEOUT + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2
+    }
+
     /// Starts to form a merged ring. Only its proposer has a `deadline`.
-    fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, &Env { me, now, .. }: &Env) {
+    fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, env: &Env) -> &mut Merge {
+        let Env { me, now, .. } = *env;
         let rank = |node| if self.shares_ring(node) { Some(self.rank()) } else { self.peers[node].candidacy.rank(now) };
         let first_host = members.iter().copied().max_by_key(|node| (rank(*node), Reverse(*node)));
         let proposer = first_host.filter(|_| deadline.is_none()).unwrap_or(me);
         self.admission.is_guest = !self.members.contains(&proposer);
-        self.admission.merge = Some(Merge { members, began: now, proposer, deadline });
         self.admission.timer.set(now + PERIOD);
+        self.admission.merge.insert(Merge { members, began: now, proposer, deadline, releases_due: now })
     }
 
     /// Accepts a foreign join of a merge if it invites this node into a higher-ranking ring, and returns whether it
@@ -210,8 +214,9 @@ impl Membership {
             && self.peers.would_join(join.from, hosts, self.rank(), now);
         if accepts {
             self.reject_members(|node| !join.proc.contains(&node), Cause::Omitted, call);
-            self.begin_merge(union(&join.proc, &[]), None, call.env);
-            self.admission.releases_due = if mark.has(flag::EXTENDS_QUORUM) { now } else { now + RELEASE_WAIT };
+            // A ring that extends a quorate one withholds no quorum. Any other needs half of its time to agree.
+            let wait = self.merge_timeout(&join.proc, call.env) / 2 * u64::from(!mark.has(flag::EXTENDS_QUORUM));
+            self.begin_merge(union(&join.proc, &[]), None, call.env).releases_due = now + wait;
         }
         accepts
     }
@@ -222,8 +227,8 @@ impl Membership {
     pub(in crate::ring) fn awaits_release_until(&self) -> Option<Instant> {
         let will_release =
             |it: &Member| it.rejected == Some(Cause::Omitted) && !it.released && !it.responses.is_missing();
-        let waits = self.admission.merge.is_some() && self.monitor.leases.all().any(|(_, it)| will_release(it));
-        waits.then_some(self.admission.releases_due)
+        let merge = self.admission.merge.as_ref()?;
+        self.monitor.leases.all().any(|(_, it)| will_release(it)).then_some(merge.releases_due)
     }
 
     /// Handles the closed join of a member or guest, which may start or abort a merge on this node.
