@@ -86,6 +86,15 @@ impl Scene<'_> {
     }
 }
 
+/// The ring's newest frame, as of the last check.
+#[derive(Clone, Copy, Debug, Default)]
+struct Newest {
+    seq: Seq,
+    sender: NodeId,
+    /// The check that first saw this frame.
+    seen: Instant,
+}
+
 /// The supervision of the members.
 #[derive(Debug, Default)]
 pub struct Monitor {
@@ -93,10 +102,7 @@ pub struct Monitor {
     pub stalls: StallClock,
     pub pacer: Pacer,
     pub sync: SyncWait,
-    /// The ring's highest sequence number at the last check, and when it was seen to grow.
-    high: (Seq, Instant),
-    /// The sender of that frame.
-    origin: NodeId,
+    newest: Newest,
     /// When the sequence number was last seen to grow in consecutive checks without a token visit in between.
     streamed: Instant,
     /// When the last round of status requests was due.
@@ -293,18 +299,16 @@ impl Monitor {
             let contact = scene.peers[node].contact;
             member.responses.judge(contact.replied, contact.allowance(), now);
         }
-        let (high, origin) = scene.high;
-        let (known, grew) = self.high;
-        if known != high {
-            self.high = (high, now);
-            let is_same_visit = std::mem::replace(&mut self.origin, origin) == origin;
+        let ((seq, sender), known) = (scene.high, self.newest);
+        if known.seq != seq {
+            self.newest = Newest { seq, sender, seen: now };
             // Only growth in two consecutive checks indicates a long visit. The frames of a short visit arrive
             // together, however late its token was. Frames that the last token has counted belong to no later visit.
-            let is_new = grew > self.leases.visit() && self.leases.seq().is_none_or(|seq| seq.is_before(known));
-            if is_new && now.since(grew) <= STALL {
+            let is_new = known.seen > self.leases.visit() && self.leases.seq().is_none_or(|it| it.is_before(known.seq));
+            if is_new && now.since(known.seen) <= STALL {
                 self.streamed = now;
-                if is_same_visit {
-                    self.leases.on_frames(origin, now);
+                if known.sender == sender {
+                    self.leases.on_frames(sender, now);
                 }
             }
         }

@@ -91,7 +91,7 @@ impl Monitor {
         }
         // If synchronization produces no more frames and only one member's barrier message is missing, that member is
         // blamed.
-        let is_stuck = *scene.state == State::Synchronizing && now.since(self.high.1) >= terms.stall_limit;
+        let is_stuck = *scene.state == State::Synchronizing && now.since(self.newest.seen) >= terms.stall_limit;
         let stuck = match self.sync.missing[..] {
             [node] if is_stuck && self.leases.is_active(node) => Some(node),
             _ => None,
@@ -118,7 +118,7 @@ impl Monitor {
             // A member that receives the token but no data leaves by itself.
             State::Settled if has_token => return None,
             State::Commit(_) | State::Recovery { .. } | State::Synchronizing
-                if has_token && now.since(self.high.1) < terms.stall_limit =>
+                if has_token && now.since(self.newest.seen) < terms.stall_limit =>
             {
                 return None
             }
