@@ -731,6 +731,7 @@ impl World {
             Output::Send { to, frames } => return self.send_frame(at, to, frames.bytes().clone()),
             Output::StoreRingSeq { seq } => {
                 host.stored = seq;
+                checker.on_commit(at, seq);
                 // A slow write to the disk blocks the daemon.
                 if self.options.store > 0 && !self.calm {
                     let until = self.now + self.faults_rng.below(self.options.store);

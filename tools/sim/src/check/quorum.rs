@@ -40,6 +40,8 @@ struct Last {
 pub struct Verdicts {
     /// The configurations in which a member was paused before its service synchronization completed.
     interrupted: BTreeSet<usize>,
+    /// The sequence number of the latest ring to which each host has committed.
+    committed: BTreeMap<usize, u64>,
     /// The first verdict in each ring and configuration. The ring id alone is not unique, because hosts that lost their
     /// state can reuse one.
     rings: BTreeMap<(RingId, Option<usize>), bool>,
@@ -78,6 +80,11 @@ impl Checker {
         self.verdicts.interrupted.extend(self.views[host].config.filter(|_| !self.views[host].synced));
     }
 
+    /// Records that a host has committed to the ring `seq`.
+    pub fn on_commit(&mut self, host: usize, seq: u64) {
+        self.verdicts.committed.insert(host, seq);
+    }
+
     /// Checks an event that a host's quorum observer receives.
     pub fn on_quorum(&mut self, host: usize, event: &ControlEvent) -> Checked {
         let ControlEvent::Quorum(Event::Quorum { quorate, ring, members }) = event else { return Ok(()) };
@@ -100,7 +107,9 @@ impl Checker {
         // A host gives a further verdict in the same ring only when its quorum changes. So it is enough to compare the
         // members' first verdicts here, and their last ones in `check_quorum`.
         let is_first = members.len() > 1 && before.is_none_or(|before| before.ring != *ring);
-        let is_comparable = given_in.1.is_none_or(|config| !verdicts.interrupted.contains(&config));
+        // The next ring's recovery can complete the synchronization of a ring in which this host's lease has expired.
+        let may_have_lapsed = !quorate && verdicts.committed.get(&host).is_some_and(|seq| *seq > ring.seq);
+        let is_comparable = !may_have_lapsed && given_in.1.is_none_or(|config| !verdicts.interrupted.contains(&config));
         if is_first && is_comparable && verdicts.rings.entry((*ring, given_in.1)).or_insert(*quorate) != quorate {
             let text = format!("node {node} has quorate={quorate} in ring {}:{}, unlike peers", ring.rep.0, ring.seq);
             return wrong(Property::Quorum, text);

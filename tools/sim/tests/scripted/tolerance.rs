@@ -99,3 +99,14 @@ fn two_nodes_stay_together_with_six_packets_per_second() {
 fn three_nodes_mostly_stay_together_with_sixteen_kilobits_per_second() {
     assert!(3 * outcomes(THREE, 3, "limit 2 to 16 kbit/s")[0] >= 2 * RUNS);
 }
+
+/// A ring can end here before all its members have synchronized. The next ring then recovers the missing messages, and a
+/// member whose lease has expired meanwhile reports no quorum for the old ring, although another has reported quorum.
+#[test]
+fn long_delay_with_heavy_loss_on_all_links_breaks_no_invariant() {
+    let scenario = parse("nodes 3\ntransport udpu\nat 0: delay 0.57 * - *\nat 0: lose 30% * - *\nend at 70");
+    let scenario = scenario.expect("it is valid");
+    for run in 0..60 {
+        assert_eq!(Player::default().play(&scenario, Engine::Evensong, run).broken, None, "run {run}");
+    }
+}
