@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 /// The time that a membership change may take, in addition to the timeout that detects the fault.
-const CHANGE: Duration = Duration::from_secs(2);
+pub(crate) const CHANGE: Duration = Duration::from_secs(2);
 /// What the contract means by "at once" and "at the same time".
 pub const AT_ONCE: Duration = Duration::from_millis(500);
 /// Each bound grows by this many rotations of the token.

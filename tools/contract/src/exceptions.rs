@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::bounds::{Bounds, Cause};
+use crate::bounds::{Bounds, Cause, AT_ONCE, CHANGE};
 use crate::history::View;
 use crate::nodes::Nodes;
 use crate::properties::loss::is_due_to_short_timeout;
@@ -16,10 +16,10 @@ use crate::state::{Health, State};
 const FIVE_MINUTES: Duration = Duration::from_secs(300);
 /// The time that a cut-off node gets to give up quorum.
 const STEP_DOWN: Duration = Duration::from_millis(250);
-/// How much later a node may return if it waits for a member of its ring whose path is lossy.
-const COMPANION_DELAY: Duration = Duration::from_secs(2);
-/// For how long after the start of a stall a token that crosses a lossy link may still restart the failure timeout.
-const LATE_TOKEN: Duration = Duration::from_secs(1);
+/// The least time by which sbd resets a node before the others presume it dead, if both sides change together.
+const SBD_MARGIN: Duration = Duration::from_secs(1);
+/// The percentage from which random loss is heavy. Up to there, the contract demands full service.
+const HEAVY_LOSS: u8 = 30;
 /// Each ring's sequence number exceeds that of its predecessor by this much.
 const RING_STEP: u64 = 4;
 
@@ -201,10 +201,8 @@ pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
 ///
 /// Scenario: `token-passes-under-heavy-loss`.
 pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Duration {
-    let is_lossy = |state: &State| has_random_loss(run, state);
-    let failure = run.cluster.failure();
-    let counts =
-        |stall: &&Period| length(stall) < failure && run.conditions.during((*stall).clone()).iter().any(is_lossy);
+    let (failure, all) = (run.cluster.failure(), run.cluster.all());
+    let counts = |stall: &&Period| length(stall) < failure && has_heavy_loss(run, all, all, stall);
     let has_removal = |stall: &Period| {
         let mut departures = run.cluster.all().iter().flat_map(|node| &run.record(node).departures);
         departures.any(|(at, _)| (stall.start..=stall.end + run.resolution()).contains(at))
@@ -215,25 +213,24 @@ pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Dur
 }
 
 /// By how much `node` may be late in joining `ring` after this `wait`, because a member of its own ring has a lossy path.
-/// The two must not part while both can return, and only a wait shows that the other one cannot.
+/// The two must not part while both can return, and only a wait shows that the other one cannot. Their parting
+/// then gets the time of any other membership change.
 ///
 /// Scenario: `companion-loses-packets`.
 pub(crate) fn lossy_companion_wait(run: &Run<'_>, ring: &View, node: usize, wait: &Period) -> Duration {
     let companions = run.view_at(node, wait.start).map(|own| own.members.without(node)).unwrap_or_default();
-    let is_lossy = |state: &State| {
-        companions.iter().any(|one| ring.members.iter().any(|other| (1..100).contains(&state.loss_between(one, other))))
-    };
-    COMPANION_DELAY * u32::from(run.conditions.during(wait.clone()).iter().any(is_lossy))
+    CHANGE * u32::from(has_heavy_loss(run, companions, ring.members, wait))
 }
 
 /// By how much `loser` may change later than `winner` if the link between them loses packets at random. Each side
 /// counts the timeout from its own last token, and no protocol can tell a node whether its last one has arrived.
-/// corosync's sides can differ by a whole token timeout, but do so less often, because it retransmits less.
+/// corosync's sides can differ by a whole token timeout, but do so less often, because it retransmits less. In all,
+/// the sides must stay within the margin that fencing by watchdog needs.
 ///
 /// Scenario: `two-nodes-lose-most-packets`.
 pub(crate) fn last_token_lead(run: &Run<'_>, winner: usize, loser: usize, overlap: &Period) -> Duration {
-    let states = run.conditions.during(run.with_lead(&(overlap.start..overlap.start)));
-    LATE_TOKEN * u32::from(states.iter().any(|state| (1..100).contains(&state.loss_between(winner, loser))))
+    let lead = run.with_lead(&(overlap.start..overlap.start));
+    (SBD_MARGIN - AT_ONCE) * u32::from(has_heavy_loss(run, Nodes::one(winner), Nodes::one(loser), &lead))
 }
 
 /// By how much the `gap` of `receiver` may exceed its bound under random loss. A frame of the lossy node can reach only
@@ -243,13 +240,30 @@ pub(crate) fn last_token_lead(run: &Run<'_>, winner: usize, loser: usize, overla
 /// Scenario: `token-passes-under-heavy-loss`.
 pub(crate) fn later_delivery_elsewhere(run: &Run<'_>, receiver: usize, gap: &Period) -> Duration {
     let timeout = gap.start..gap.start + run.bounds(gap.end).failure;
-    let has_loss = run.conditions.during(timeout.clone()).iter().any(|state| has_random_loss(run, state));
+    let has_loss = has_heavy_loss(run, run.cluster.all(), run.cluster.all(), &timeout);
     let others = run.cluster.all().without(receiver) - run.causes(&timeout).explanations()[0];
     let deliveries = others.iter().flat_map(|node| &run.record(node).deliveries).map(|(at, _)| *at);
     let last = deliveries.filter(|at| has_loss && timeout.contains(at)).max();
     last.map_or(Duration::ZERO, |at| at - gap.start)
 }
 
-fn has_random_loss(run: &Run<'_>, state: &State) -> bool {
-    run.cluster.all().pairs().any(|(one, other)| (1..100).contains(&state.loss_between(one, other)))
+/// Whether corosync has kept `nodes` in this `reference` run only by exceeding the bound of a gap, on a path that is
+/// both slow and lossy. Each repair then takes several long rotations. Corosync forms the same ring again and again, and
+/// a node that delivers nothing for so long is reset all the same. The bounded gap takes precedence.
+///
+/// Scenario: `distant-node-loses-packets`.
+pub(crate) fn is_kept_without_service(reference: &Run<'_>, nodes: Nodes) -> bool {
+    let gap = reference.longest_gap();
+    let bounds = reference.bounds(gap.end);
+    bounds.rotation > AT_ONCE
+        && has_heavy_loss(reference, nodes, reference.cluster.all(), &gap)
+        && length(&gap) > bounds.gap(Cause::Silence)
+}
+
+/// Whether a path between one of `these` nodes and one of `those` has heavy random loss at some time in `period`.
+fn has_heavy_loss(run: &Run<'_>, these: Nodes, those: Nodes, period: &Period) -> bool {
+    let is_lossy = |state: &State| {
+        these.iter().any(|one| those.iter().any(|other| (HEAVY_LOSS..100).contains(&state.loss_between(one, other))))
+    };
+    run.conditions.during(period.clone()).iter().any(is_lossy)
 }

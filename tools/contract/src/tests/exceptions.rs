@@ -113,12 +113,12 @@ fn a_node_may_wait_for_a_companion_with_a_lossy_path() {
 }
 
 #[test]
-fn the_ends_of_a_lossy_link_may_change_a_second_further_apart() {
+fn the_ends_of_a_lossy_link_may_change_a_second_apart() {
     let changed = |at| {
         let story = Story::of("nodes 2; two_node; at 0: lose 95% 1 - 2; end at 20");
         story.ring(6.7, &[1], true).ring(at, &[2], true)
     };
-    assert_bound(OneQuorateSide, [8.1, 8.3], |at| changed(at).beside(&changed(6.7)));
+    assert_bound(OneQuorateSide, [7.6, 7.8], |at| changed(at).beside(&changed(6.7)));
 }
 
 /// *F* + 2 s is 10.03 s. Node 2 delivers for 4 s longer than node 1.
@@ -131,4 +131,13 @@ fn under_random_loss_a_gap_counts_from_the_last_delivery_of_any_healthy_node() {
     };
     assert_bound(BoundedGap, [14.0, 14.25], |until| stalled("lose 90%", until));
     assert_bound(BoundedGap, [10.0, 10.25], |until| stalled("cut", until));
+}
+
+/// Twenty rotations take 30 s, so the bound of a gap is 40.03 s.
+#[test]
+fn a_slow_and_lossy_node_may_go_if_corosync_keeps_it_without_service() {
+    let start = Story::named("distant-node-loses-packets");
+    let removal = start.clone().stall(0.0, 20.0).ring(11.0, &[2], false).ring(20.0, &[1, 3], true);
+    let losses = |gap| removal.beside(&start.clone().stall(0.0, gap)).contains(&NoNeedlessLoss);
+    assert_eq!([40.0, 40.25].map(losses), [true, false]);
 }
