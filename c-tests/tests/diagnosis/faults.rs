@@ -485,7 +485,7 @@ pub static FAULTS: &[Fault] = &[
             scene.running.push(scene.lab.node(3).program("sh").args(["-c", starve]).timeout(Duration::from_secs(300)).spawn());
         },
         repair: |scene| { scene.running.clear(); scene.lab.node(3).resume() },
-        shown: ("overloaded", &[3]), words: "node3 is overloaded", ..RESTART
+        shown: ("overloaded", &[3]), words: "node3 is overloaded", also: &["stalling"], ..RESTART
     },
     Fault {
         name: "sentinel killed", inject: |scene| scene.shell("kill -KILL $(pidof evensong-sentinel)"),
