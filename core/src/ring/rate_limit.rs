@@ -7,10 +7,13 @@
 use crate::time::Span;
 
 /// The retransmissions of a token that overcome most random loss.
-pub const QUICK_COPIES: u32 = 2;
-/// Behind a limit, each further copy waits this long. The time follows no timeout, because it stands for a packet rate:
+const QUICK_COPIES: u32 = 2;
+/// Behind a limit, the next copies wait this long. The time follows no timeout, because it stands for a packet rate:
 /// about the one at which corosync retransmits with its default timers.
 pub const PAUSE: Span = Span::from_millis(900);
+/// A limit lets a copy pass after a pause. So if this many copies have failed, the path is probably cut, and further
+/// pauses would only prolong the outage.
+const PAUSED_COPIES: u32 = 4;
 /// A *futile* copy is one beyond the quick copies. It weighs as much as this many rotations without loss, because a
 /// limit lets several pass after each pause.
 const FUTILE: u32 = 8;
@@ -41,6 +44,12 @@ impl RateLimit {
             1..=QUICK_COPIES => self.evidence * 3 / 4,
             _ => (self.evidence + FUTILE * (copies - QUICK_COPIES).min(FUTILE_MAX)).min(EVIDENCE_MAX),
         };
+    }
+
+    /// Whether the next copy of a token must wait for the [`PAUSE`], after this many `copies`.
+    #[inline]
+    pub fn pauses_after(self, copies: u32) -> bool {
+        self.is_evident() && (QUICK_COPIES..QUICK_COPIES + PAUSED_COPIES).contains(&copies)
     }
 
     #[inline]

@@ -10,7 +10,7 @@ use evensong_proto::ids::NodeId;
 
 use super::env::{send, successor, Env, Outputs};
 use super::mutation::Mutation;
-use super::rate_limit::{RateLimit, PAUSE, QUICK_COPIES};
+use super::rate_limit::{RateLimit, PAUSE};
 use super::timer::{Jitter, Timer};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
@@ -181,7 +181,7 @@ impl TokenSender {
             }
             let longest = longest_wait(env);
             timeout = timeout.max(self.rotation.min(longest));
-            if self.limit.is_evident() && self.copies >= QUICK_COPIES {
+            if self.limit.pauses_after(self.copies) {
                 let pause = PAUSE.min(longest);
                 timeout = timeout.max(pause - self.jitter.below(pause / 4));
             }

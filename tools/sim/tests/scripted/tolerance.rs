@@ -110,3 +110,15 @@ fn long_delay_with_heavy_loss_on_all_links_breaks_no_invariant() {
         assert_eq!(Player::default().play(&scenario, Engine::Evensong, run).broken, None, "run {run}");
     }
 }
+
+/// Heavy loss can pass for a limit on the packet rate. The pauses that follow must not slow down a later repair.
+#[test]
+fn delivery_resumes_soon_after_an_outage_that_follows_heavy_loss() {
+    let scenario = parse("nodes 3\ntoken 30\nat 0: lose 60% 3 - * for 5\nat 5: cut 1 - * for 24\nend at 50");
+    let scenario = scenario.expect("it is valid");
+    for run in 0..RUNS {
+        let history = Player::default().play(&scenario, Engine::Evensong, run);
+        let resumed = history.records[1].deliveries.iter().find(|(at, _)| at.as_secs() >= 29);
+        assert!(resumed.is_some_and(|(at, _)| at.as_secs() < 31), "run {run}: {resumed:?}");
+    }
+}

@@ -20,9 +20,9 @@ const JITTER: Span = Span::from_millis(50);
 const BACKOFF_TICKS: u64 = 4;
 /// The least number of requests in a failure timeout. That is about the rate at which corosync retransmits a token.
 const REQUESTS_MIN: u64 = 10;
-/// The number of requests in a failure timeout on a path that limits its packet rate. corosync sends none, so they are
-/// as few as renew a lease although two of them are lost.
-const REQUESTS_LIMITED: u64 = 4;
+/// On a path that limits its packet rate, an answer lasts for this many backoffs before the next request. That is at
+/// most half of the failure timeout, which leaves the other half for repeating a lost request.
+const LIMITED_BACKOFFS: u64 = 3;
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +70,7 @@ pub struct Contact {
     /// The longer of the backoff and the round trip, up to `longest_spacing`. See `on_sign` for a round trip that is
     /// still open.
     spacing: Span,
-    /// Until when the path is known to limit its packet rate. Replies do not shorten the backoff meanwhile.
+    /// Until when the path is known to limit its packet rate.
     limited: Instant,
 }
 
@@ -106,15 +106,18 @@ impl Contact {
         }
     }
 
-    /// Whether any status has left within the spacing. A reply renews the promises as well as a request does.
+    /// Whether any status has left within the spacing. A reply renews the promises as well as a request does. Behind a
+    /// limit on the packet rate, only a missing answer brings the next request as soon as that.
     pub fn is_backing_off(&self, now: Instant) -> bool {
-        self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
+        let is_answered = self.unanswered == 0 && now.since(self.answered) < self.backoff * LIMITED_BACKOFFS;
+        now < self.limited && is_answered
+            || self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
     }
 
-    /// Sends the fewest requests for a failure timeout, because the path limits its packet rate.
+    /// Sets the longest backoff, because the path limits its packet rate.
     pub fn slow_down(&mut self, terms: Terms, now: Instant) {
-        self.backoff = terms.timeout / REQUESTS_LIMITED;
-        (self.spacing, self.limited) = (self.backoff, now + terms.timeout);
+        self.backoff = terms.ticks(BACKOFF_TICKS);
+        (self.spacing, self.limited) = (self.spacing.max(self.backoff), now + terms.round());
     }
 
     /// Records a request. A healthy ring sends none, so trouble that has ended a failure timeout ago is forgotten here.
@@ -139,16 +142,14 @@ impl Contact {
     /// an earlier one got no reply. An outage is no sign of a limited rate, and ends the backoff.
     fn on_reply(&mut self, sent: Instant, terms: Option<Terms>, now: Instant) {
         let has_loss = std::mem::take(&mut self.unanswered) > 1 && sent >= self.asked;
-        let since_reply = sent.since(std::mem::replace(&mut self.replied, sent));
-        self.round_trip.record(now.since(sent));
-        if now < self.limited {
-            return;
-        }
-        self.backoff = match terms.filter(|terms| since_reply < terms.round()) {
+        self.backoff = match terms.filter(|terms| sent.since(self.replied) < terms.round()) {
+            _ if now < self.limited => self.backoff,
             Some(terms) if has_loss => (self.backoff + terms.ticks(1)).min(terms.ticks(BACKOFF_TICKS)),
-            Some(terms) => self.backoff.min(terms.ticks(BACKOFF_TICKS)) - terms.ticks(1) / 4,
+            Some(terms) => self.backoff - terms.ticks(1) / 4,
             None => Span::ZERO,
         };
+        self.replied = sent;
+        self.round_trip.record(now.since(sent));
         self.spacing = self.backoff.max(now.since(sent)).min(terms.map_or(Span::ZERO, longest_spacing));
     }
 
