@@ -103,6 +103,8 @@ pub struct Leases {
     suspension: Suspension,
     /// Until when this node relies on the promises of candidates: foreign nodes that want to join its ring.
     from_candidates: BTreeMap<NodeId, Instant>,
+    /// A candidate's promise counts only if it echoes a later stamp than this.
+    renounced: u64,
     /// The token's visits. [`Leases::update`] applies them to the members lazily, so that a visit takes constant time.
     visits: Visits,
     /// Whether there has been a visit since the last `update`.
@@ -375,12 +377,19 @@ impl Leases {
     }
 
     /// A candidate has answered the frame that this node sent at `sent`, with a promise that lasts `time`, counted from
-    /// `sent`. A promise to an earlier ring does not count, because the candidate may have dropped it.
-    pub fn on_candidate_promise(&mut self, node: NodeId, sent: Instant, time: Span) {
-        let Some(terms) = self.terms.filter(|_| sent >= self.since) else { return };
+    /// `sent`. `echo` is that frame's stamp.
+    pub fn on_candidate_promise(&mut self, node: NodeId, (sent, echo): (Instant, u64), time: Span) {
+        let Some(terms) = self.terms.filter(|_| echo > self.renounced) else { return };
         self.from_candidates.retain(|_, until| *until > sent);
         let until = self.from_candidates.entry(node).or_default();
         *until = (*until).max(sent + terms.lease_of(time.min(terms.longest_promise())));
+    }
+
+    /// This node sends a status with this `stamp`, which shows neither quorum nor a majority. A candidate then drops its
+    /// promise, so this node gives up those that it holds, and those that are still in flight.
+    pub fn renounce_candidates(&mut self, stamp: u64) {
+        self.from_candidates.clear();
+        self.renounced = stamp;
     }
 
     /// Records a sentinel's report that its daemon hangs. That postpones the member's removal up to the stall limit,
@@ -505,8 +514,8 @@ impl Leases {
     }
 
     /// See [`Promises::release_candidate`].
-    pub fn release_candidate(&mut self, host: NodeId, ring_seq: u64) {
-        self.promises.release_candidate(host, ring_seq);
+    pub fn release_candidate(&mut self, host: NodeId) {
+        self.promises.release_candidate(host);
     }
 
     /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`.

@@ -283,6 +283,9 @@ impl Membership {
             hears: if lists_contacts { self.peers.nodes(|_, it| it.contact(now).is_some()) } else { Vec::new() },
             stamp: self.exchange.stamp(&mut self.peers.entry(to).contact, now),
         };
+        if self.rank_flags() == 0 {
+            self.monitor.leases.renounce_candidates(status.stamp);
+        }
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
         let mut frame =
             StatusFrame { from: env.me, to, incarnation, ring: self.confirmed(), body }.encode(Order::NATIVE);

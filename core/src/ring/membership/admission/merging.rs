@@ -59,12 +59,13 @@ impl Membership {
         let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.shares_ring(*node));
         self.compare_config(from, &status, call);
         match status.flags & (flag::PROTECTED | flag::QUORATE) {
-            0 if status.flags & flag::SETTLED != 0 => self.monitor.leases.release_candidate(from, ring.seq),
-            1.. if answers => self.promise_to_host(from, ring, now),
+            0 => self.monitor.leases.release_candidate(from),
+            _ if answers => self.promise_to_host(from, ring, now),
             _ => {}
         }
         if self.rank_flags() != 0 {
-            self.monitor.leases.on_candidate_promise(from, sent, Span::from_millis(status.promise_ms.into()));
+            let time = Span::from_millis(status.promise_ms.into());
+            self.monitor.leases.on_candidate_promise(from, (sent, status.echo), time);
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_disjoint), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, &self.members, now);

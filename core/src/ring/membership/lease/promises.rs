@@ -80,7 +80,7 @@ pub struct Promises {
     /// so that a visit takes constant time.
     by_token: Instant,
     /// The promises that this node has made, as a candidate, to members of rings that it may join. One ends early if its
-    /// holder has left or has lost its majority. Once both nodes are on one ring, it becomes an ordinary promise.
+    /// holder has left or renounced it. Once both nodes are on one ring, it becomes an ordinary promise.
     as_candidate: BTreeMap<NodeId, CandidatePromise>,
     /// The expiry of the promises of the previous daemon on this machine, by holder.
     inherited: BTreeMap<NodeId, Instant>,
@@ -179,13 +179,10 @@ impl Promises {
         }
     }
 
-    /// Drops the promise as a candidate to `host`, which has settled on the later ring `ring_seq` and has no majority
-    /// there. It has then discarded the promises of all candidates, and accepts none until its next ring.
-    pub fn release_candidate(&mut self, host: NodeId, ring_seq: u64) {
-        if self.as_candidate.get(&host).is_some_and(|promise| promise.ring_seq < ring_seq) {
-            self.as_candidate.remove(&host);
-            self.needs_record = true;
-        }
+    /// Drops the promise as a candidate to `host`, whose fresh status shows neither quorum nor a majority. Such a status
+    /// renounces all promises so far (`Leases::renounce_candidates`).
+    pub fn release_candidate(&mut self, host: NodeId) {
+        self.needs_record |= self.as_candidate.remove(&host).is_some();
     }
 
     /// The expiry of this node's promise, as a candidate, to `host`.
