@@ -361,8 +361,11 @@ impl Leases {
     /// zero unless `node` is an active member, or a foreign node to which this node has made a promise as a candidate.
     pub fn promise_since(&self, node: NodeId, echo: Echo) -> Span {
         let until = self.promises.until(node, echo.incarnation).filter(|_| self.is_active(node));
-        let until = until.or(self.promises.candidate_promise_until(node).filter(|_| self.get(node).is_none()));
-        until.map_or(Span::ZERO, |until| until.since(echo.arrived))
+        // Only a fresh stamp keeps an older status of the host from releasing the promise afterwards.
+        let as_candidate = self.promises.candidate_promise_until(node, echo.incarnation).filter(|_| echo.is_fresh);
+        until
+            .or(as_candidate.filter(|_| self.get(node).is_none()))
+            .map_or(Span::ZERO, |until| until.since(echo.arrived))
     }
 
     /// A member has answered the frame that this node sent at `sent`, with a promise that lasts `timeout`, counted from
@@ -509,13 +512,13 @@ impl Leases {
     }
 
     /// Makes a promise to `host`, a member of the ring `ring_seq`, which this node wants to join.
-    pub fn promise_as_candidate(&mut self, host: NodeId, ring_seq: u64, until: Instant, now: Instant) {
+    pub fn promise_as_candidate(&mut self, host: (NodeId, Incarnation), ring_seq: u64, until: Instant, now: Instant) {
         self.promises.promise_as_candidate(host, ring_seq, until, now);
     }
 
     /// See [`Promises::release_candidate`].
-    pub fn release_candidate(&mut self, host: NodeId) {
-        self.promises.release_candidate(host);
+    pub fn release_candidate(&mut self, host: NodeId, run: Incarnation) {
+        self.promises.release_candidate(host, run);
     }
 
     /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`.

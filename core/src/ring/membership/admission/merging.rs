@@ -59,8 +59,8 @@ impl Membership {
         let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.shares_ring(*node));
         self.compare_config(from, &status, call);
         match status.flags & (flag::PROTECTED | flag::QUORATE) {
-            0 => self.monitor.leases.release_candidate(from),
-            _ if answers => self.promise_to_host(from, ring, now),
+            0 => self.monitor.leases.release_candidate(from, run),
+            _ if answers => self.promise_to_host(from, run, ring, now),
             _ => {}
         }
         if self.rank_flags() != 0 {
@@ -138,11 +138,11 @@ impl Membership {
     /// be quorate without `host`. Where the quorum threshold has been lowered, the promise also prevents a second
     /// quorate ring. No promise is made if this node's own ring could be quorate, or during a membership change other
     /// than a merge with `host`.
-    fn promise_to_host(&mut self, host: NodeId, ring: RingId, now: Instant) {
+    fn promise_to_host(&mut self, host: NodeId, run: Incarnation, ring: RingId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
             let until = now + CANDIDATE_PROMISE + self.peers[host].contact.spacing() * 2;
-            self.monitor.leases.promise_as_candidate(host, ring.seq, until, now);
+            self.monitor.leases.promise_as_candidate((host, run), ring.seq, until, now);
         }
     }
 

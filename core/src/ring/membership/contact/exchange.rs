@@ -40,6 +40,7 @@ pub struct Echo {
     pub stamp: u64,
     pub incarnation: Incarnation,
     pub arrived: Instant,
+    pub is_fresh: bool,
 }
 
 /// The exchange with one node.
@@ -206,7 +207,7 @@ impl Exchange {
         if status.stamp == contact.echo.stamp || same_incarnation && status.stamp <= contact.newest {
             return Receipt::Duplicate;
         }
-        let echo = Echo { stamp: status.stamp, incarnation: run, arrived: now };
+        let echo = Echo { stamp: status.stamp, incarnation: run, arrived: now, is_fresh: false };
         let age = max_age.max(Span::from_millis(status.promise_ms.into()).min(longest_promise));
         // Accept a status from another incarnation only if it echoes a later stamp than any fresh status so far. That
         // excludes an earlier run of the peer's daemon, which cannot have seen a later stamp than its successor.
@@ -229,7 +230,7 @@ impl Exchange {
             contact.on_reply(sent, terms, now);
         }
         (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
-        contact.echo = echo;
+        contact.echo = Echo { is_fresh: true, ..echo };
         contact.on_sign(terms, now);
         Receipt::Fresh(sent.min(now))
     }

@@ -65,11 +65,13 @@ struct Promise {
 }
 
 /// A promise to a member of a ring that this node may join.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 struct CandidatePromise {
     until: Instant,
     /// The latest ring that the holder has reported.
     ring_seq: u64,
+    /// The holder's daemon; `None` if the promise was made to several.
+    run: Option<Incarnation>,
 }
 
 /// The promises that this node has made.
@@ -170,24 +172,34 @@ impl Promises {
     }
 
     /// Makes a promise to `host`, a member of the ring `ring_seq`, which this node wants to join.
-    pub fn promise_as_candidate(&mut self, host: NodeId, ring_seq: u64, until: Instant, now: Instant) {
+    pub fn promise_as_candidate(
+        &mut self,
+        (host, run): (NodeId, Incarnation),
+        ring_seq: u64,
+        until: Instant,
+        now: Instant,
+    ) {
         if self.may_promise(host) {
             self.needs_record |= Some(&until) > self.recorded.0.get(&host);
             self.as_candidate.retain(|_, promise| promise.until > now);
-            let promise = self.as_candidate.entry(host).or_default();
-            *promise = CandidatePromise { until: promise.until.max(until), ring_seq: promise.ring_seq.max(ring_seq) };
+            let promise = self.as_candidate.entry(host).or_insert(CandidatePromise { until, ring_seq, run: Some(run) });
+            (promise.until, promise.ring_seq) = (promise.until.max(until), promise.ring_seq.max(ring_seq));
+            promise.run.take_if(|earlier| *earlier != run);
         }
     }
 
     /// Drops the promise as a candidate to `host`, whose fresh status shows neither quorum nor a majority. Such a status
-    /// renounces all promises so far (`Leases::renounce_candidates`).
-    pub fn release_candidate(&mut self, host: NodeId) {
-        self.needs_record |= self.as_candidate.remove(&host).is_some();
+    /// renounces all promises so far (`Leases::renounce_candidates`), but only for that `run` of its daemon.
+    pub fn release_candidate(&mut self, host: NodeId, run: Incarnation) {
+        if self.as_candidate.get(&host).is_some_and(|promise| promise.run == Some(run)) {
+            self.as_candidate.remove(&host);
+            self.needs_record = true;
+        }
     }
 
-    /// The expiry of this node's promise, as a candidate, to `host`.
-    pub fn candidate_promise_until(&self, host: NodeId) -> Option<Instant> {
-        self.as_candidate.get(&host).map(|promise| promise.until)
+    /// The expiry of this node's promise, as a candidate, to this `run` of the daemon on `host`.
+    pub fn candidate_promise_until(&self, host: NodeId, run: Incarnation) -> Option<Instant> {
+        self.as_candidate.get(&host).filter(|it| it.run.is_none_or(|it| it == run)).map(|promise| promise.until)
     }
 
     fn ends(&self) -> impl Iterator<Item = (NodeId, Instant)> + '_ {
@@ -390,23 +402,37 @@ mod tests {
         let permit = promises.permit(&ids(&[1, 2]), &[], false, &three(), at(9)).expect("the permit was refused");
         promises.adopt(permit);
         promises.make(NodeId(3), RUN, 8, at(20));
-        promises.promise_as_candidate(NodeId(3), 8, at(20), at(9));
+        promises.promise_as_candidate((NodeId(3), RUN), 8, at(20), at(9));
         promises.on_token(at(20));
-        assert_eq!((promises.until(NodeId(3), RUN), promises.candidate_promise_until(NodeId(3))), (Some(at(8)), None));
+        assert_eq!(
+            (promises.until(NodeId(3), RUN), promises.candidate_promise_until(NodeId(3), RUN)),
+            (Some(at(8)), None)
+        );
     }
 
     #[test]
     fn a_candidate_keeps_its_promise_to_a_host_that_has_moved_on() {
         let mut promises = Promises::default();
-        promises.promise_as_candidate(NodeId(3), 8, at(2), at(1));
+        promises.promise_as_candidate((NodeId(3), RUN), 8, at(2), at(1));
         promises.release(NodeId(3), RUN, 12);
         assert_eq!([[1, 2], [1, 3]].map(|ring| ask(&promises, &ring, 1)), [Err(at(2)), Ok(at(0))]);
     }
 
     #[test]
+    fn a_host_renounces_only_a_promise_that_no_other_run_of_its_daemon_holds() {
+        let permits = [&[RUN][..], &[Incarnation(99)], &[Incarnation(99), RUN]].map(|holders| {
+            let mut promises = Promises::default();
+            holders.iter().for_each(|run| promises.promise_as_candidate((NodeId(3), *run), 8, at(2), at(1)));
+            promises.release_candidate(NodeId(3), RUN);
+            ask(&promises, &[1, 2], 1)
+        });
+        assert_eq!(permits, [Ok(at(0)), Err(at(2)), Err(at(2))]);
+    }
+
+    #[test]
     fn a_host_releases_a_candidate_with_its_leave_message_but_not_with_that_of_an_earlier_daemon() {
         let mut promises = Promises::default();
-        promises.promise_as_candidate(NodeId(3), 8, at(2), at(1));
+        promises.promise_as_candidate((NodeId(3), RUN), 8, at(2), at(1));
         let permits = [4, 8].map(|ring_seq| {
             promises.on_leave(NodeId(3), ring_seq);
             ask(&promises, &[1, 2], 1)
@@ -432,7 +458,7 @@ mod tests {
         assert_eq!(left(&mut promises), None);
         promises.make(NodeId(3), RUN, 8, at(9));
         assert_eq!(left(&mut promises), Some(vec![8400, 9200]));
-        promises.promise_as_candidate(NodeId(4), 8, at(1), at(0));
+        promises.promise_as_candidate((NodeId(4), RUN), 8, at(1), at(0));
         assert_eq!(left(&mut promises), Some(vec![8400, 9200, 1200]));
     }
 
