@@ -237,8 +237,10 @@ impl Membership {
         let (env, members) = (call.env, self.members.clone());
         let (remaining, is_rescue) =
             (self.remaining(env.me), self.is_losing_majority(env.me) || self.reprieve(env.me, env.now).is_some());
-        if join.proc == remaining {
+        if join.proc == remaining && self.admission.demanded != remaining {
+            // The sender's wait has ended, and so ends this node's.
             self.admission.demanded.clone_from(&remaining);
+            self.rescue_at_last(env);
         }
         let is_guest = |node: &&NodeId| !remaining.contains(node);
         let is_replacement = join.proc.iter().filter(is_guest).all(|node| self.can_replace(*node));
