@@ -165,6 +165,14 @@ switch_all() {
 	done
 }
 
+# Prints the lines of fsck.gfs2's report that are not progress messages. It omits the count of free blocks in the statfs
+# file, which GFS2 updates lazily. A node's crash can leave that count wrong, also on corosync.
+fsck_findings() {
+	sed -e '/^Starting check_statfs/,/^check_statfs completed/d' \
+		-e '/^Initializing fsck\|^Validating resource group index\|^Level 1 resource group check\|^(level 1 passed)/d' \
+		-e '/^Starting pass\|^Reconciling bitmaps\|^[a-z0-9_]* completed in /d'
+}
+
 # Unmounts the file system everywhere, so that fsck.gfs2 may read it.
 check_storage() {
 	step "$daemon: the records and the file system"
@@ -172,7 +180,9 @@ check_storage() {
 	on node1 'mount -t gfs2 -o ro,lockproto=lock_nolock /dev/vdb /srv/shared
 		tr -d "\0" </srv/shared/records; umount /srv/shared' >"$scratch/records"
 	check_records "$scratch/records"
-	inside node1 root 'fsck.gfs2 -n shared-disk' || complain "fsck.gfs2 has findings after $daemon"
+	inside node1 root 'fsck.gfs2 -n shared-disk 2>&1 || :' >"$scratch/fsck"
+	cat "$scratch/fsck"
+	[ "$(fsck_findings <"$scratch/fsck")" = 'fsck.gfs2 complete' ] || complain "fsck.gfs2 has findings after $daemon"
 	on node1 'crm_resource --resource storage-clone --meta --delete-parameter target-role'
 	settle
 }
