@@ -165,12 +165,14 @@ switch_all() {
 	done
 }
 
-# Prints the lines of fsck.gfs2's report that are not progress messages. It omits the count of free blocks in the statfs
-# file, which GFS2 updates lazily. A node's crash can leave that count wrong, also on corosync.
+# Prints the lines of fsck.gfs2's report that are not progress messages. Of the statfs file, it prints each value that
+# differs from the calculated one, except for the count of free blocks. GFS2 updates that count lazily, so a node's crash
+# can leave it wrong, also on corosync.
 fsck_findings() {
-	sed -e '/^Starting check_statfs/,/^check_statfs completed/d' \
-		-e '/^Initializing fsck\|^Validating resource group index\|^Level 1 resource group check\|^(level 1 passed)/d' \
-		-e '/^Starting pass\|^Reconciling bitmaps\|^[a-z0-9_]* completed in /d'
+	sed -e '/^Initializing fsck\|^Validating resource group index\|^Level 1 resource group check\|^(level 1 passed)/d' \
+		-e '/^Starting pass\|^Starting check_statfs\|^Reconciling bitmaps\|^[a-z0-9_]* completed in /d' \
+		-e '/^The statfs file is wrong:$\|^The statfs file was not fixed\.$\|^[A-Za-z]* statfs values:$\|^free: \|^$/d' |
+		awk '/^(blocks|dinodes): / { if (($1 in current) && current[$1] != $2) print; current[$1] = $2; next } 1'
 }
 
 # Unmounts the file system everywhere, so that fsck.gfs2 may read it.
