@@ -11,6 +11,8 @@
 mod promises;
 mod quorum;
 mod suspension;
+#[cfg(test)]
+mod tests;
 mod visits;
 
 use std::collections::BTreeMap;

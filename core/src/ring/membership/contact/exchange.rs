@@ -107,12 +107,20 @@ impl Contact {
         }
     }
 
-    /// Whether any status has left within the spacing. A reply renews the promises as well as a request does. Behind a
-    /// limit on the packet rate, only a missing answer brings the next request as soon as that.
+    /// Whether the next request to a member can wait, although the last one may have been answered.
     pub fn is_backing_off(&self, now: Instant) -> bool {
-        let is_answered = self.unanswered == 0 && now.since(self.answered) < self.backoff * LIMITED_BACKOFFS;
-        now < self.limited && is_answered
-            || self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
+        self.has_just_sent(now) || self.has_lasting_answer(now)
+    }
+
+    /// Whether any status has left within the spacing. A reply renews the promises as well as a request does, so it
+    /// may replace every other request.
+    fn has_just_sent(&self, now: Instant) -> bool {
+        self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
+    }
+
+    /// Whether the path limits its packet rate, and the last request has an answer that still lasts.
+    fn has_lasting_answer(&self, now: Instant) -> bool {
+        now < self.limited && self.unanswered == 0 && now.since(self.answered) < self.backoff * LIMITED_BACKOFFS
     }
 
     /// Sets the longest backoff, because the path limits its packet rate.
@@ -253,6 +261,17 @@ mod tests {
             [799, 800].map(|later| contact.is_busy(at(ms + later)))
         });
         assert_eq!(waits, [[true, false], [false, false]]);
+    }
+
+    #[test]
+    fn a_stamp_is_echoed_as_fresh_only_if_its_status_has_proved_contact() {
+        let (mut exchange, mut contact, now) = (Exchange::new(1), Contact::default(), Instant(1000));
+        let own = exchange.stamp(&mut contact, now);
+        let echoes = [(50, 0), (51, own)].map(|(stamp, echo)| {
+            exchange.receive(&mut contact, Incarnation(7), &Status { stamp, echo, ..Status::default() }, None, now);
+            (contact.echo.stamp, contact.echo.is_fresh)
+        });
+        assert_eq!(echoes, [(50, false), (51, true)]);
     }
 
     #[test]

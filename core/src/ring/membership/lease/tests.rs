@@ -1,0 +1,45 @@
+//! Both halves of a candidate's promise. The host must never rely on one that the candidate may have dropped.
+
+use super::*;
+
+const RUN: Incarnation = Incarnation(7);
+const TIMEOUT: Span = Span::from_millis(8000);
+const TERMS: Terms = Terms { timeout: TIMEOUT, stall_limit: TIMEOUT };
+
+fn at(seconds: u64) -> Instant {
+    Instant(0) + Span::from_millis(1000 * seconds)
+}
+
+/// Node 1 on a ring with three of five nodes. The promise of node 3 lapses long before that of node 2.
+fn host() -> Leases {
+    let (mut leases, members) = (Leases::default(), [1, 2, 3].map(|id| (NodeId(id), RUN)).to_vec());
+    leases.watch(Agreement { ring: RingId { rep: NodeId(1), seq: 8 }, terms: TERMS, members }, NodeId(1), at(0));
+    leases.on_answer(NodeId(3), at(1), TIMEOUT);
+    leases.on_answer(NodeId(2), at(20), TIMEOUT);
+    leases
+}
+
+#[test]
+fn a_host_relies_on_no_promise_that_it_has_renounced_even_if_that_arrives_later() {
+    let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
+    let expiry = |leases: &Leases| leases.expiry(NodeId(1), &rule);
+    let [alone, helped] = [1, 5].map(|second| Some(at(second) + TERMS.lease_of(TIMEOUT)));
+    leases.on_candidate_promise(NodeId(4), (at(5), 100), TIMEOUT);
+    assert_eq!(expiry(&leases), helped);
+    leases.renounce_candidates(101);
+    assert_eq!(expiry(&leases), alone);
+    leases.on_candidate_promise(NodeId(4), (at(5), 101), TIMEOUT);
+    assert_eq!(expiry(&leases), alone);
+    leases.on_candidate_promise(NodeId(4), (at(5), 102), TIMEOUT);
+    assert_eq!(expiry(&leases), helped);
+}
+
+#[test]
+fn a_candidate_reports_its_promise_only_for_a_fresh_stamp_of_the_same_daemon() {
+    let mut leases = Leases::default();
+    leases.promise_as_candidate((NodeId(1), RUN), 8, at(3), at(2));
+    let reported = [(RUN, true), (RUN, false), (Incarnation(99), true)].map(|(incarnation, is_fresh)| {
+        leases.promise_since(NodeId(1), Echo { stamp: 100, incarnation, arrived: at(2), is_fresh })
+    });
+    assert_eq!(reported, [Span::from_millis(1000), Span::ZERO, Span::ZERO]);
+}
