@@ -441,6 +441,7 @@ impl Monitor {
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             waits_for_many: self.suspects == 0 && member.flags & flag::WAITING_FOR_MANY != 0,
             is_spare: self.can_spare(&[node], scene),
+            is_replaceable: self.can_replace(node, scene),
             is_faulty: is_faulty(member, now),
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
@@ -448,6 +449,12 @@ impl Monitor {
             is_joining: self.is_joining(member),
             juniority: member.since.since(earliest_since).0 / SAME_AGE.0,
         }
+    }
+
+    fn can_replace(&self, node: NodeId, scene: &Scene<'_>) -> bool {
+        let others = self.leases.active().map(|(other, _)| other).filter(|other| *other != node);
+        let rest = Vec::from_iter(others.chain([scene.env.me]));
+        scene.rule.is_majority(scene.peers.select_at_once(&rest, scene.env.now).into_iter().chain(rest))
     }
 
     /// Whether `accuser` was on this node's side of a split that has ended too late for it: it has rejected several

@@ -216,7 +216,8 @@ impl Membership {
         if accepts {
             self.reject_members(|node| !join.proc.contains(&node), Cause::Omitted, call);
             // A ring that extends a quorate one withholds no quorum. Any other needs half of its time to agree.
-            let wait = self.merge_timeout(&join.proc, call.env) / 2 * u64::from(!mark.has(flag::EXTENDS_QUORUM));
+            let wait =
+                if mark.has(flag::EXTENDS_QUORUM) { Span::ZERO } else { self.merge_timeout(&join.proc, call.env) / 2 };
             self.begin_merge(union(&join.proc, &[]), None, call.env).releases_due = now + wait;
         }
         accepts
@@ -308,8 +309,16 @@ impl Membership {
         let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
         let is_complete = companions.chain(former.iter().filter(|_| has_former)).all(|node| members.contains(node));
         let is_urgent = reprieve.is_none() && !self.rule.is_majority(hosts.iter().copied());
-        (hosts.first() == Some(&env.me) && suffices && (is_complete || is_urgent))
+        (hosts.first() == Some(&env.me) && self.is_decided(&hosts) && suffices && (is_complete || is_urgent))
             .then(|| self.propose_merge(members, env))
+    }
+
+    /// Whether it is clear that these `hosts` remain. A member's silence can be a broken link, whose ends both reject
+    /// each other. A candidate can follow only one of them, so it is not invited before a third member has chosen.
+    fn is_decided(&self, hosts: &[NodeId]) -> bool {
+        let is_silent = |member: &Member| matches!(member.rejected, Some(Cause::Silent(_) | Cause::Outvoted(_)));
+        let is_seconded = hosts.len() == 1 || self.admission.demanded == hosts || self.round.has_received(hosts);
+        is_seconded || !self.monitor.leases.all().any(|(_, member)| is_silent(member))
     }
 
     /// Tries a rescue with the candidates that there are, when a reprieve or another wait for the next ring ends.
