@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::bounds::AT_ONCE;
 use crate::conditions::Faults;
-use crate::exceptions::{either_end, is_kept_without_service};
+use crate::exceptions::{either_end, kept_without_service};
 use crate::history::History;
 use crate::measures::{round, Subject};
 use crate::run::Run;
@@ -84,13 +84,11 @@ fn retain_worse(suspects: &mut Vec<Suspect>, scenario: &Scenario, histories: [&H
         let [evensong, reference] = runs.each_ref().map(|run| suspect.subject.measure(run));
         suspect.evensong = suspect.evensong.min(evensong.value);
         suspect.reference = suspect.reference.max(reference.value);
-        let is_excepted = match suspect.subject {
-            Subject::Removed(nodes) | Subject::LostQuorum(nodes) | Subject::Out(nodes) => {
-                is_kept_without_service(&runs[1], nodes)
-            }
-            Subject::Overlap | Subject::Gap | Subject::Service => false,
+        let is_worse = |subject: Subject| {
+            let [evensong, reference] = runs.each_ref().map(|run| subject.measure(run));
+            evensong.value - evensong.allowance > reference.value
         };
-        evensong.value - evensong.allowance > reference.value && !is_excepted
+        is_worse(suspect.subject) && is_worse(suspect.subject.without(kept_without_service(&runs[1])))
     });
 }
 

@@ -6,10 +6,11 @@
 use std::time::Duration;
 
 use crate::bounds::{Bounds, Cause, AT_ONCE, CHANGE};
-use crate::history::View;
+use crate::history::{View, PROBE_INTERVAL};
 use crate::nodes::Nodes;
 use crate::properties::loss::is_due_to_short_timeout;
 use crate::run::{length, Period, Run};
+use crate::scenario::Limit;
 use crate::state::{Health, State};
 
 /// The time for which a removal is held against a node.
@@ -20,6 +21,8 @@ const STEP_DOWN: Duration = Duration::from_millis(250);
 const SBD_MARGIN: Duration = Duration::from_secs(1);
 /// The percentage from which random loss is heavy. Up to there, the contract demands full service.
 const HEAVY_LOSS: u8 = 30;
+/// No gap beside heavy loss may be longer. With this one, Proxmox HA still renews its lock in time.
+const GAP_UNDER_HEAVY_LOSS: Duration = Duration::from_secs(35);
 /// Each ring's sequence number exceeds that of its predecessor by this much.
 const RING_STEP: u64 = 4;
 
@@ -247,17 +250,67 @@ pub(crate) fn later_delivery_elsewhere(run: &Run<'_>, receiver: usize, gap: &Per
     last.map_or(Duration::ZERO, |at| at - gap.start)
 }
 
-/// Whether corosync has kept `nodes` in this `reference` run only by exceeding the bound of a gap, on a path that is
-/// both slow and lossy. Each repair then takes several long rotations. Corosync forms the same ring again and again, and
-/// a node that delivers nothing for so long is reset all the same. The bounded gap takes precedence.
+/// The nodes that corosync has kept in this `reference` run only while it gave them no service, in one of the three
+/// situations below. Evensong need not keep those nodes.
+pub(crate) fn kept_without_service(reference: &Run<'_>) -> Nodes {
+    let situations = [is_slow_and_lossy, is_undecided_end, is_starved];
+    reference.cluster.all().iter().filter(|node| situations.iter().any(|applies| applies(reference, *node))).collect()
+}
+
+/// Whether corosync exceeds the bound of a gap while `node` has a path that is both slow and lossy. Each repair then
+/// takes several long rotations. Corosync forms the same ring again and again, and a node that delivers nothing for so
+/// long is reset all the same. The bounded gap takes precedence.
 ///
 /// Scenario: `distant-node-loses-packets`.
-pub(crate) fn is_kept_without_service(reference: &Run<'_>, nodes: Nodes) -> bool {
+fn is_slow_and_lossy(reference: &Run<'_>, node: usize) -> bool {
     let gap = reference.longest_gap();
     let bounds = reference.bounds(gap.end);
     bounds.rotation > AT_ONCE
-        && has_heavy_loss(reference, nodes, reference.cluster.all(), &gap)
+        && has_heavy_loss(reference, Nodes::one(node), reference.cluster.all(), &gap)
         && length(&gap) > bounds.gap(Cause::Silence)
+}
+
+/// Whether corosync stalls `node` for more than *F* + 2 s, during which one of its links is cut for *F* and there is a
+/// further fault. The operator's timeout has then expired on that link, so either of its ends may go. Corosync keeps
+/// its old view meanwhile, and the further fault decides which ring it forms, if it ever forms one.
+///
+/// Scenario: `link-breaks-beside-a-distant-candidate`.
+fn is_undecided_end(reference: &Run<'_>, node: usize) -> bool {
+    let failure = reference.cluster.failure();
+    let is_cut = |other: usize, stall: &Period| {
+        let has_no_path =
+            |state: &State| state.runs(node) && state.runs(other) && state.loss_between(node, other) == 100;
+        reference.conditions.spans(stall.clone(), has_no_path).iter().any(|cut| length(cut) >= failure)
+    };
+    reference.stalls(node).iter().any(|stall| {
+        length(stall) > failure + CHANGE
+            && reference.causes(stall).single().is_none()
+            && reference.cluster.all().iter().any(|other| is_cut(other, stall))
+    })
+}
+
+/// Whether the packet rate of `node` is so limited that corosync stalls it for longer than the token timeout. The
+/// members must exchange status frames while the token is that late, and such a path has no room for them.
+///
+/// Scenario: `packet-rate-is-too-low`.
+fn is_starved(reference: &Run<'_>, node: usize) -> bool {
+    let is_limited = |state: &State| matches!(state.limit(node), Some(Limit::Packets(_)));
+    let limited = |stall: &Period| reference.conditions.spans(stall.clone(), is_limited);
+    reference.stalls(node).iter().flat_map(limited).any(|stall| length(&stall) > reference.cluster.token_timeout())
+}
+
+/// By how much a `gap` may exceed its bound while a node's port passes fewer packets than the clients send messages. A
+/// repair then passes now and then, and restarts the failure timeout. The contract's limit for heavy loss holds instead.
+///
+/// Scenario: `packet-rate-is-too-low`.
+pub(crate) fn repairs_behind_a_limit(run: &Run<'_>, gap: &Period) -> Duration {
+    let is_too_low = |limit: Limit| match limit {
+        Limit::Packets(rate) => PROBE_INTERVAL * rate < Duration::from_secs(run.cluster.nodes as u64),
+        Limit::Kilobits(_) => false,
+    };
+    let state = run.conditions.at(gap.start);
+    let applies = run.cluster.all().iter().filter_map(|node| state.limit(node)).any(is_too_low);
+    GAP_UNDER_HEAVY_LOSS.saturating_sub(run.bounds(gap.end).gap(Cause::Silence)) * u32::from(applies)
 }
 
 /// Whether a path between one of `these` nodes and one of `those` has heavy random loss at some time in `period`.

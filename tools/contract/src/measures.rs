@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::bounds::{Cause, AT_ONCE};
 use crate::exceptions::{
-    either_end, fault_count, is_removed_again, keeps_a_flapping_node, promises_end, resume_grace_end,
-    stalls_before_the_timeout, step_down_time, yields_to_a_silent_node,
+    either_end, fault_count, is_removed_again, keeps_a_flapping_node, promises_end, repairs_behind_a_limit,
+    resume_grace_end, stalls_before_the_timeout, step_down_time, yields_to_a_silent_node,
 };
 use crate::history::{History, View, PROBE_INTERVAL};
 use crate::nodes::Nodes;
@@ -76,6 +76,16 @@ impl Subject {
         (!run.cluster.quorum.decides_the_winner() || run.cluster.is_classic()).then_some(Subject::Overlap)
     }
 
+    /// The same quantity, not counting these nodes.
+    pub(crate) fn without(self, nodes: Nodes) -> Subject {
+        match self {
+            Subject::Removed(all) => Subject::Removed(all - nodes),
+            Subject::LostQuorum(all) => Subject::LostQuorum(all - nodes),
+            Subject::Out(all) => Subject::Out(all - nodes),
+            Subject::Overlap | Subject::Gap | Subject::Service => self,
+        }
+    }
+
     pub fn measure(self, run: &Run<'_>) -> Measure {
         let sum = |nodes: Nodes, of: fn(&Run<'_>, usize) -> Measure| {
             let parts = Vec::from_iter(nodes.iter().map(|node| of(run, node)));
@@ -124,7 +134,7 @@ fn gap(run: &Run<'_>) -> Measure {
     let (value, gap) = (length(&run.longest_stall()), run.longest_gap());
     let (faults, bounds) = (fault_count(run, &gap), run.bounds(gap.end));
     let bound = bounds.gap(if run.causes(&gap).has_hang { Cause::Hang } else { Cause::Silence });
-    if length(&gap) <= bound * faults && !run.cluster.is_classic() {
+    if length(&gap) <= bound * faults + repairs_behind_a_limit(run, &gap) && !run.cluster.is_classic() {
         return Measure::of_time(value, value);
     }
     // `value` includes the stalls of a node that is being removed, and `gap` does not. The contract sets no limit for

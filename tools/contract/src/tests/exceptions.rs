@@ -141,3 +141,40 @@ fn a_slow_and_lossy_node_may_go_if_corosync_keeps_it_without_service() {
     let losses = |gap| removal.beside(&start.clone().stall(0.0, gap)).contains(&NoNeedlessLoss);
     assert_eq!([40.0, 40.25].map(losses), [true, false]);
 }
+
+/// The link between nodes 2 and 4 breaks at 4.75 s, and *F* + 2 s is 11.46 s.
+#[test]
+fn beside_a_further_fault_an_end_of_a_cut_link_may_go_if_corosync_stays_stalled() {
+    let start =
+        Story::named("link-breaks-beside-a-distant-candidate").ring(0.1, &[2, 3, 4], true).ring(3.95, &[1], false);
+    let without = |node, rest: &[usize]| start.clone().ring(15.0, &[node], false).ring(15.1, rest, true);
+    let loses = |story: Story, end| story.beside(&start.clone().stall(4.75, end)).contains(&NoNeedlessLoss);
+    assert_eq!([16.0, 16.25].map(|end| loses(without(4, &[1, 2, 3]), end)), [true, false]);
+    assert!(loses(without(3, &[1, 2, 4]), 25.0), "a node without a bad link must stay");
+}
+
+#[test]
+fn a_single_cut_link_excuses_nothing_however_long_corosync_stalls() {
+    let start = Story::of("nodes 3; at 0: cut 2 - 3; end at 40");
+    let removal = start.clone().ring(8.0, &[3], false).ring(8.1, &[1, 2], true);
+    assert!(removal.beside(&start.stall(0.0, 30.0)).contains(&NoNeedlessLoss));
+}
+
+/// The clients of three nodes send 12 messages per second.
+#[test]
+fn a_gap_may_last_35_seconds_only_if_the_packet_rate_is_below_that_of_the_messages() {
+    let gap = |seconds| Story::named("packet-rate-is-too-low").stall(0.0, seconds);
+    assert_bound(BoundedGap, [35.0, 35.25], |seconds| gap(seconds).beside(&gap(5.0)));
+    let gap = |seconds| Story::of("nodes 3; at 0: limit 3 to 12 packets/s; end at 60").stall(0.0, seconds);
+    assert_bound(BoundedGap, [10.0, 10.25], |seconds| gap(seconds).violated());
+}
+
+/// The token timeout is 3.65 s.
+#[test]
+fn a_node_may_go_if_its_packet_rate_stalls_corosync_for_a_token_timeout() {
+    let start = Story::named("packet-rate-is-too-low");
+    let without = |node, rest: &[usize]| start.clone().ring(20.0, &[node], false).ring(20.1, rest, true);
+    let loses = |story: Story, gap| story.beside(&start.clone().stall(0.0, gap)).contains(&NoNeedlessLoss);
+    assert_eq!([3.5, 3.75].map(|gap| loses(without(3, &[1, 2]), gap)), [true, false]);
+    assert!(loses(without(2, &[1, 3]), 3.75), "a node without a limit must stay");
+}
