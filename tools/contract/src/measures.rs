@@ -172,8 +172,18 @@ fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Dura
     let concerned = if run.cluster.quorum.two_node { run.cluster.all() } else { Nodes::one(node) };
     let mut losses = concerned.iter().flat_map(|node| run.losses_of_quorum(node));
     let is_hit = |loss: Period| !run.conditions.spans(loss, |state| state.is_impaired(node)).is_empty();
-    let happened = !times.is_empty() || losses.any(|loss| length(&loss) > run.cluster.bounds().back() && is_hit(loss));
+    let happened = !times.is_empty()
+        || losses.any(|loss| length(&loss) > run.cluster.bounds().back() && is_hit(loss))
+        || is_left_frozen(run, node);
     Measure { value: happened.into(), allowance: (happened && times.iter().copied().all(is_excused)).into() }
+}
+
+/// Whether the others have left a node behind that is still paused or hung at the end. It has not been kept, although it
+/// cannot report that, and no removal is recorded if their first ring lacked quorum.
+fn is_left_frozen(run: &Run<'_>, node: usize) -> bool {
+    let (end, state) = (run.scenario.end(), run.conditions.at(run.scenario.end()));
+    let has_left = |witness: usize| run.view_at(witness, end).is_some_and(|view| !view.members.contains(node));
+    state.is_frozen(node) && state.running().iter().filter(|it| run.cluster.all().contains(*it)).all(has_left)
 }
 
 fn removed(run: &Run<'_>, node: usize) -> Measure {

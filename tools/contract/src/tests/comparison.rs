@@ -40,6 +40,16 @@ fn either_end_of_a_bad_link_may_be_removed_whatever_fault_follows() {
 }
 
 #[test]
+fn a_node_that_stays_paused_is_not_kept_by_a_ring_that_drops_it_without_quorum() {
+    let start = Story::of("nodes 3; at 0: stop 2; at 1: pause 3; at 8: start 2; end at 10").ring(0.1, &[1, 3], true);
+    let replaced = start.clone().ring(8.0, &[2], false).ring(9.3, &[1, 2], true);
+    let kept = start.ring(8.0, &[2], false);
+    let dropped = kept.clone().ring(9.0, &[1], false).ring(9.3, &[1, 2], true);
+    let loses = [kept, dropped].map(|corosync| replaced.beside(&corosync).contains(&Property::NoNeedlessLoss));
+    assert_eq!(loses, [true, false]);
+}
+
+#[test]
 fn comparing_corosync_with_itself_can_raise_an_alarm() {
     let alarms =
         judge_reference(&cut().scenario, Repeats::LAB, |run| if run % 2 == 0 { blip() } else { cut() }.history);
