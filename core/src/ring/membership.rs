@@ -400,7 +400,7 @@ impl Membership {
         if self.monitor.pacer.expire(due) {
             self.check_members(call)
         } else if self.permit.expire(due) {
-            self.rescue_at_last(call.env).or(Some(Demand::Review))
+            self.rescue_after_wait(call.env).or(Some(Demand::Review))
         } else if self.admission.timer.expire(due) {
             self.check_foreign(call)
         } else if self.monitor.leases.expire(due) || !self.negotiation.renew.expire(due) {

@@ -54,6 +54,8 @@ pub struct Admission {
     demanded: Vec<NodeId>,
     /// Whether a merge has been abandoned since the last ring was installed.
     has_failed: bool,
+    /// Whether `rescue_after_consensus` has had its one try since then, or must not have it.
+    pub has_had_last_try: bool,
     /// Whether this daemon has been on a ring with other nodes.
     has_merged: bool,
     pub discovery: Discovery,
@@ -79,6 +81,6 @@ impl Admission {
 
     pub fn on_install(&mut self, members: &[NodeId]) {
         (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
-        (self.demanded, self.has_failed) = Default::default();
+        (self.demanded, self.has_failed, self.has_had_last_try) = Default::default();
     }
 }

@@ -161,11 +161,12 @@ impl Leases {
         std::mem::take(&mut self.members)
     }
 
-    /// A new ring has synchronized and computed its quorum. Removes and returns the rejected members.
-    pub fn on_synchronized(&mut self) -> BTreeMap<NodeId, Member> {
+    /// A new ring has synchronized and computed its quorum. Removes and returns the rejected members. `stamp` is that of
+    /// this node's last status.
+    pub fn on_synchronized(&mut self, stamp: u64) -> BTreeMap<NodeId, Member> {
         self.suspension.on_synchronized();
         // A candidate that has been a member meanwhile no longer keeps the promise that it made as a candidate.
-        self.from_candidates.clear();
+        self.renounce_candidates(stamp);
         let (taken, kept) =
             std::mem::take(&mut self.members).into_iter().partition(|(_, member)| member.rejected.is_some());
         self.members = kept;
@@ -390,8 +391,8 @@ impl Leases {
         *until = (*until).max(sent + terms.lease_of(time.min(terms.longest_promise())));
     }
 
-    /// This node sends a status with this `stamp`, which shows neither quorum nor a majority. A candidate then drops its
-    /// promise, so this node gives up those that it holds, and those that are still in flight.
+    /// Gives up the candidates' promises for all stamps up to this one, including those that are still in flight. This
+    /// must precede a status that shows neither quorum nor a majority, because a candidate then drops its promise.
     pub fn renounce_candidates(&mut self, stamp: u64) {
         self.from_candidates.clear();
         self.renounced = stamp;
@@ -518,9 +519,9 @@ impl Leases {
         self.promises.promise_as_candidate(host, ring_seq, until, now);
     }
 
-    /// See [`Promises::release_candidate`].
-    pub fn release_candidate(&mut self, host: NodeId, run: Incarnation) {
-        self.promises.release_candidate(host, run);
+    /// See [`Promises::on_host_status`].
+    pub fn on_host_status(&mut self, host: NodeId, run: Incarnation, renounces: bool) {
+        self.promises.on_host_status(host, run, renounces);
     }
 
     /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`.

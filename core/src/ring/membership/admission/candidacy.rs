@@ -131,6 +131,11 @@ impl Candidacy {
         self.contact(now).is_some() && nodes.iter().all(|node| self.hears.binary_search(node).is_ok())
     }
 
+    /// Whether the node's latest status lists `other` as a member of its ring, or as a contact.
+    pub fn reaches(&self, other: NodeId) -> bool {
+        self.members.contains(&other) || self.hears.contains(&other)
+    }
+
     /// The time that remains of a probation of length `wait`; `None` without contact. A probation beyond
     /// `SHORT_WAIT` also needs unbroken contact.
     pub fn remaining(&self, wait: Span, now: Instant) -> Option<Span> {

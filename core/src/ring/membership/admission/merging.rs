@@ -58,12 +58,14 @@ impl Membership {
         }
         let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.shares_ring(*node));
         self.compare_config(from, &status, call);
-        match status.flags & (flag::PROTECTED | flag::QUORATE) {
-            0 => self.monitor.leases.release_candidate(from, run),
-            _ if answers => self.promise_to_host(from, run, ring, now),
-            _ => {}
+        let renounces = status.flags & (flag::PROTECTED | flag::QUORATE) == 0;
+        self.monitor.leases.on_host_status(from, run, renounces);
+        if answers && !renounces {
+            self.promise_to_host(from, run, ring, now);
         }
-        if self.rank_flags() != 0 {
+        // A sender that lists no members still counts this node as one. Its promise is an ordinary one, which it drops
+        // as soon as it learns of its removal.
+        if self.rank_flags() != 0 && !status.members.is_empty() {
             let time = Span::from_millis(status.promise_ms.into());
             self.monitor.leases.on_candidate_promise(from, (sent, status.echo), time);
         }
@@ -238,10 +240,9 @@ impl Membership {
         let (env, members) = (call.env, self.members.clone());
         let (remaining, is_rescue) =
             (self.remaining(env.me), self.is_losing_majority(env.me) || self.reprieve(env.me, env.now).is_some());
-        if join.proc == remaining && self.admission.demanded != remaining {
+        if join.proc == remaining {
             // The sender's wait has ended, and so ends this node's.
             self.admission.demanded.clone_from(&remaining);
-            self.rescue_at_last(env);
         }
         let is_guest = |node: &&NodeId| !remaining.contains(node);
         let is_replacement = join.proc.iter().filter(is_guest).all(|node| self.can_replace(*node));
@@ -289,13 +290,17 @@ impl Membership {
     /// At the lowest remaining member, replaces the lost votes with candidates in the same membership change, so that
     /// no ring without quorum is installed in between.
     pub(in crate::ring) fn rescue(&mut self, env: &Env) -> Option<Demand> {
+        self.rescue_with(self.peers.select_at_once(&self.remaining(env.me), env.now), env)
+    }
+
+    fn rescue_with(&mut self, candidates: Vec<NodeId>, env: &Env) -> Option<Demand> {
         let hosts = self.remaining(env.me);
         let (reprieve, is_viable) = (self.reprieve(env.me, env.now), self.rule.could_be_quorate(&hosts));
         // Nodes that have quorum without these hosts have outvoted them, unless both sides can be quorate.
         let is_free = |node: &NodeId| {
             !self.watches(*node) && (is_viable || !self.peers[*node].candidacy.says(flag::QUORATE, env.now))
         };
-        let guests = self.peers.select_at_once(&hosts, env.now).into_iter().filter(is_free);
+        let guests = candidates.into_iter().filter(is_free);
         let members = union(&Vec::from_iter(guests), &hosts);
         // After the threshold has been lowered, only former members are known not to raise it again.
         let keeps_threshold = self.rule.counts_absent_nodes() || members.iter().all(|node| self.members.contains(node));
@@ -309,20 +314,32 @@ impl Membership {
         let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
         let is_complete = companions.chain(former.iter().filter(|_| has_former)).all(|node| members.contains(node));
         let is_urgent = reprieve.is_none() && !self.rule.is_majority(hosts.iter().copied());
-        (hosts.first() == Some(&env.me) && self.is_decided(&hosts) && suffices && (is_complete || is_urgent))
+        (hosts.first() == Some(&env.me) && suffices && (is_complete || is_urgent))
             .then(|| self.propose_merge(members, env))
     }
 
-    /// Whether it is clear that these `hosts` remain. A member's silence can be a broken link, whose ends both reject
-    /// each other. A candidate can follow only one of them, so it is not invited before a third member has chosen.
-    fn is_decided(&self, hosts: &[NodeId]) -> bool {
-        let is_silent = |member: &Member| matches!(member.rejected, Some(Cause::Silent(_) | Cause::Outvoted(_)));
-        let is_seconded = hosts.len() == 1 || self.admission.demanded == hosts || self.round.has_received(hosts);
-        is_seconded || !self.monitor.leases.all().any(|(_, member)| is_silent(member))
+    /// Tries a rescue once more when the members have agreed on a ring without a majority, even if one has failed.
+    /// Candidates in a membership change count if the others do not suffice: they may have followed the other end of a
+    /// broken link, whose merge ends now that the members have chosen. If they can get quorum with the former members
+    /// that they reach, they are left alone, because two sides that compete for them could both fail.
+    pub(in crate::ring) fn rescue_after_consensus(&mut self, env: &Env) -> Option<Demand> {
+        let is_open = self.admission.merge.is_none() && self.is_losing_majority(env.me);
+        if !is_open || std::mem::replace(&mut self.admission.has_had_last_try, true) {
+            return None;
+        }
+        let candidates = self.peers.select_reaching(&self.remaining(env.me), env.now);
+        let mut rivals = self.monitor.leases.nodes(|member| member.rejected.is_some());
+        rivals.retain(|rival| {
+            !candidates.contains(rival) && candidates.iter().any(|node| self.peers[*node].candidacy.reaches(*rival))
+        });
+        if !rivals.is_empty() && self.rule.could_be_quorate(&union(&rivals, &candidates)) {
+            return None;
+        }
+        self.rescue(env).or_else(|| self.rescue_with(candidates, env))
     }
 
     /// Tries a rescue with the candidates that there are, when a reprieve or another wait for the next ring ends.
-    pub(in crate::ring) fn rescue_at_last(&mut self, env: &Env) -> Option<Demand> {
+    pub(in crate::ring) fn rescue_after_wait(&mut self, env: &Env) -> Option<Demand> {
         let is_open = self.state == State::Gather && self.admission.merge.is_none() && !self.admission.has_failed;
         (is_open && self.is_losing_majority(env.me)).then(|| self.rescue(env))?
     }

@@ -164,8 +164,18 @@ impl Peers {
     /// Selects candidates regardless of probation: those whose own ring is settled or only waits for its device, and
     /// that reach these `hosts` and each other.
     pub fn select_at_once(&self, hosts: &[NodeId], now: Instant) -> Vec<NodeId> {
+        self.fitting(self.nodes(|_, it| it.says(flag::SETTLED | flag::DEVICE, now) && it.hears_all(hosts, now)), now)
+    }
+
+    /// Selects candidates that reach these `hosts` and each other, whatever the state of their own rings.
+    pub fn select_reaching(&self, hosts: &[NodeId], now: Instant) -> Vec<NodeId> {
+        self.fitting(self.nodes(|_, it| it.hears_all(hosts, now)), now)
+    }
+
+    /// Each of the `candidates` that can share a ring with those that were chosen before it.
+    fn fitting(&self, candidates: Vec<NodeId>, now: Instant) -> Vec<NodeId> {
         let mut guests: Vec<NodeId> = Vec::new();
-        for node in self.nodes(|_, it| it.says(flag::SETTLED | flag::DEVICE, now) && it.hears_all(hosts, now)) {
+        for node in candidates {
             guests.extend(self.fits(node, &guests, now).then_some(node));
         }
         guests

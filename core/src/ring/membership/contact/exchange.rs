@@ -199,6 +199,10 @@ impl Exchange {
         self.last_stamp
     }
 
+    pub fn last_stamp(&self) -> u64 {
+        self.last_stamp
+    }
+
     /// Classifies a status from the daemon incarnation `run`, and updates `contact`. `terms` are the timeouts of the
     /// current leased ring, if any.
     pub fn receive(

@@ -70,7 +70,7 @@ struct CandidatePromise {
     until: Instant,
     /// The latest ring that the holder has reported.
     ring_seq: u64,
-    /// The holder's daemon; `None` if the promise was made to several.
+    /// The holder's daemon; `None` if several have been heard.
     run: Option<Incarnation>,
 }
 
@@ -188,10 +188,13 @@ impl Promises {
         }
     }
 
-    /// Drops the promise as a candidate to `host`, whose fresh status shows neither quorum nor a majority. Such a status
-    /// renounces all promises so far (`Leases::renounce_candidates`), but only for that `run` of its daemon.
-    pub fn release_candidate(&mut self, host: NodeId, run: Incarnation) {
-        if self.as_candidate.get(&host).is_some_and(|promise| promise.run == Some(run)) {
+    /// Handles a fresh status of `host`. One that shows neither quorum nor a majority `renounces` all promises so far
+    /// (`Leases::renounce_candidates`), but only for that `run` of its daemon. After a status of another run, the order
+    /// of the holder's statuses is unknown, so the promise can only expire.
+    pub fn on_host_status(&mut self, host: NodeId, run: Incarnation, renounces: bool) {
+        let Some(promise) = self.as_candidate.get_mut(&host) else { return };
+        promise.run.take_if(|holder| *holder != run);
+        if renounces && promise.run.is_some() {
             self.as_candidate.remove(&host);
             self.needs_record = true;
         }
@@ -423,10 +426,19 @@ mod tests {
         let permits = [&[RUN][..], &[Incarnation(99)], &[Incarnation(99), RUN]].map(|holders| {
             let mut promises = Promises::default();
             holders.iter().for_each(|run| promises.promise_as_candidate((NodeId(3), *run), 8, at(2), at(1)));
-            promises.release_candidate(NodeId(3), RUN);
+            promises.on_host_status(NodeId(3), RUN, true);
             ask(&promises, &[1, 2], 1)
         });
         assert_eq!(permits, [Ok(at(0)), Err(at(2)), Err(at(2))]);
+    }
+
+    #[test]
+    fn a_late_status_of_an_earlier_daemon_lets_no_older_status_of_the_holder_end_a_promise() {
+        let mut promises = Promises::default();
+        promises.promise_as_candidate((NodeId(3), RUN), 8, at(2), at(1));
+        promises.on_host_status(NodeId(3), Incarnation(99), true);
+        promises.on_host_status(NodeId(3), RUN, true);
+        assert_eq!(ask(&promises, &[1, 2], 1), Err(at(2)));
     }
 
     #[test]

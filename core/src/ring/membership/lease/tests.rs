@@ -35,6 +35,14 @@ fn a_host_relies_on_no_promise_that_it_has_renounced_even_if_that_arrives_later(
 }
 
 #[test]
+fn a_promise_from_before_the_last_synchronization_does_not_count() {
+    let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
+    leases.on_synchronized(100);
+    leases.on_candidate_promise(NodeId(4), (at(5), 100), TIMEOUT);
+    assert_eq!(leases.expiry(NodeId(1), &rule), Some(at(1) + TERMS.lease_of(TIMEOUT)));
+}
+
+#[test]
 fn a_candidate_reports_its_promise_only_for_a_fresh_stamp_of_the_same_daemon() {
     let mut leases = Leases::default();
     leases.promise_as_candidate((NodeId(1), RUN), 8, at(3), at(2));

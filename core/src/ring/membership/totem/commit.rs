@@ -243,7 +243,7 @@ impl Membership {
         }
         self.state = State::Settled;
         self.disruptions.on_synchronized(&env.config, env.now);
-        let former = self.monitor.leases.on_synchronized();
+        let former = self.monitor.leases.on_synchronized(self.exchange.last_stamp());
         if let Some(terms) = self.monitor.leases.terms {
             self.dismiss(former, terms, env);
         }

@@ -83,6 +83,7 @@ impl Membership {
         // A merge must not delay the ring of one, because installing that ring may be the only way to tell clients that
         // this node is cut off.
         self.abort_merge(call.env);
+        self.admission.has_had_last_try = true;
         if !self.is_closed() {
             self.send_withdrawal(false, me, call.outputs);
             let lists = self.round.open(&self.members, me);
@@ -160,6 +161,9 @@ impl Membership {
         self.admission.on_consensus();
         if members.first() != Some(&me) {
             return None;
+        }
+        if self.rescue_after_consensus(call.env).is_some() {
+            return self.review(call);
         }
         if members.len() == 1 {
             return Some(self.install_singleton(permit, call));

@@ -112,11 +112,6 @@ impl Round {
         }
     }
 
-    /// Whether the last join of another node proposes exactly these sorted `members`.
-    pub fn has_received(&self, members: &[NodeId]) -> bool {
-        self.others.values().any(|lists| lists.proposed().eq(members.iter().copied()))
-    }
-
     /// The proposed members, sorted.
     pub fn proposed(&self) -> Vec<NodeId> {
         self.own.proposed().collect()
