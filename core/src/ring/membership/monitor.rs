@@ -453,8 +453,10 @@ impl Monitor {
 
     fn can_replace(&self, node: NodeId, scene: &Scene<'_>) -> bool {
         let others = self.leases.active().map(|(other, _)| other).filter(|other| *other != node);
-        let rest = Vec::from_iter(others.chain([scene.env.me]));
-        scene.rule.is_majority(scene.peers.select_reaching(&rest, scene.env.now).into_iter().chain(rest))
+        let mut rest = Vec::from_iter(others.chain([scene.env.me]));
+        rest.extend(scene.peers.select_reaching(&rest, scene.env.now));
+        rest.sort_unstable();
+        scene.rule.could_be_quorate(&rest)
     }
 
     /// Whether `accuser` was on this node's side of a split that has ended too late for it: it has rejected several

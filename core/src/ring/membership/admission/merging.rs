@@ -318,24 +318,29 @@ impl Membership {
             .then(|| self.propose_merge(members, env))
     }
 
-    /// Tries a rescue once more when the members have agreed on a ring without a majority, even if one has failed.
-    /// Candidates in a membership change count if the others do not suffice: they may have followed the other end of a
-    /// broken link, whose merge ends now that the members have chosen. If they can get quorum with the former members
-    /// that they reach, they are left alone, because two sides that compete for them could both fail.
+    /// Tries a rescue once more when the members have agreed on a ring without a majority. Unless the candidates are
+    /// contested, it does so even after a failed one, and with candidates that are in a membership change. Those may
+    /// have followed the other end of a broken link, whose merge ends now that the members have chosen.
     pub(in crate::ring) fn rescue_after_consensus(&mut self, env: &Env) -> Option<Demand> {
         let is_open = self.admission.merge.is_none() && self.is_losing_majority(env.me);
         if !is_open || std::mem::replace(&mut self.admission.has_had_last_try, true) {
             return None;
         }
         let candidates = self.peers.select_reaching(&self.remaining(env.me), env.now);
-        let mut rivals = self.monitor.leases.nodes(|member| member.rejected.is_some());
-        rivals.retain(|rival| {
-            !candidates.contains(rival) && candidates.iter().any(|node| self.peers[*node].candidacy.reaches(*rival))
-        });
-        if !rivals.is_empty() && self.rule.could_be_quorate(&union(&rivals, &candidates)) {
-            return None;
+        if self.are_contested(&candidates) {
+            return self.rescue_after_wait(env);
         }
         self.rescue(env).or_else(|| self.rescue_with(candidates, env))
+    }
+
+    /// Whether former members could get quorum with those of the `candidates` that reach them. Two sides that compete
+    /// for the same candidates can both fail.
+    fn are_contested(&self, candidates: &[NodeId]) -> bool {
+        let reaches = |node: &NodeId, rival: &NodeId| self.peers[*node].candidacy.reaches(*rival);
+        let mut rivals = self.monitor.leases.nodes(|member| member.rejected.is_some());
+        rivals.retain(|rival| !candidates.contains(rival) && candidates.iter().any(|node| reaches(node, rival)));
+        let allies = candidates.iter().copied().filter(|node| rivals.iter().any(|rival| reaches(node, rival)));
+        !rivals.is_empty() && self.rule.could_be_quorate(&union(&rivals, &Vec::from_iter(allies)))
     }
 
     /// Tries a rescue with the candidates that there are, when a reprieve or another wait for the next ring ends.

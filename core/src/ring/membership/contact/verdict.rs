@@ -114,7 +114,7 @@ pub struct Record {
     pub waits_for_many: bool,
     /// Whether the other members are a majority without the party.
     pub is_spare: bool,
-    /// Whether they are a majority together with the candidates that reach them, which a rescue would admit.
+    /// Whether they could be quorate together with the candidates that reach them, which a rescue would admit.
     pub is_replaceable: bool,
     /// Whether the party has missed many requests of this node, and one of them recently.
     pub is_faulty: bool,
