@@ -302,11 +302,13 @@ impl Leases {
             Some(_) => now.since(member.responses.asked()) >= REST_MAX,
             None => now.since(member.responses.answered()) >= rest,
         };
-        let has_room = |node: NodeId| !peers[node].contact.is_busy(now) && !peers[node].contact.is_backing_off(now);
+        let has_room = |node: NodeId, member: &Member| {
+            !peers[node].contact.is_busy(now) && !peers[node].contact.is_backing_off(member.lease_until, now)
+        };
         self.round = if is_round { Some(now) } else { self.round };
         let mut asked: Vec<_> = self
             .all_mut()
-            .filter(|(node, member)| !member.has_exited() && (all || is_due(member) && has_room(*node)))
+            .filter(|(node, member)| !member.has_exited() && (all || is_due(member) && has_room(*node, member)))
             .collect();
         if !is_round {
             asked.retain(|(_, member)| member.responses.has_missed_within(slack, now));

@@ -20,8 +20,7 @@ const JITTER: Span = Span::from_millis(50);
 const BACKOFF_TICKS: u64 = 4;
 /// The least number of requests in a failure timeout. That is about the rate at which corosync retransmits a token.
 const REQUESTS_MIN: u64 = 10;
-/// On a path that limits its packet rate, an answer lasts for this many backoffs before the next request. That is at
-/// most half of the failure timeout, which leaves the other half for repeating a lost request.
+/// On a path that limits its packet rate, an answer lasts for up to this many backoffs before the next request.
 const LIMITED_BACKOFFS: u64 = 3;
 
 /// What a status proves.
@@ -107,9 +106,10 @@ impl Contact {
         }
     }
 
-    /// Whether the next request to a member can wait, although the last one may have been answered.
-    pub fn is_backing_off(&self, now: Instant) -> bool {
-        self.has_just_sent(now) || self.has_lasting_answer(now)
+    /// Whether the next request to a member can wait, although the last one may have been answered. This node relies on
+    /// the member's promise until `lease_end`.
+    pub fn is_backing_off(&self, lease_end: Instant, now: Instant) -> bool {
+        self.has_just_sent(now) || self.has_lasting_answer(lease_end, now)
     }
 
     /// Whether any status has left within the spacing. A reply renews the promises as well as a request does, so it
@@ -118,9 +118,11 @@ impl Contact {
         self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
     }
 
-    /// Whether the path limits its packet rate, and the last request has an answer that still lasts.
-    fn has_lasting_answer(&self, now: Instant) -> bool {
-        now < self.limited && self.unanswered == 0 && now.since(self.answered) < self.backoff * LIMITED_BACKOFFS
+    /// Whether the path limits its packet rate, and the last request has an answer that still lasts. Promises get
+    /// shorter in a stall, and half of each must be left for repeating a lost request.
+    fn has_lasting_answer(&self, lease_end: Instant, now: Instant) -> bool {
+        let lasts = (self.backoff * LIMITED_BACKOFFS).min(lease_end.since(self.answered) / 2);
+        now < self.limited && self.unanswered == 0 && now.since(self.answered) < lasts
     }
 
     /// Sets the longest backoff, because the path limits its packet rate.

@@ -102,7 +102,11 @@ impl Monitor {
             2 * witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count() >= witnesses().count().max(1)
         };
         let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
-        let is_faulty = |node: &NodeId| self.leases.get(*node).is_some_and(|it| it.responses.is_evidently_faulty());
+        // Behind a backoff, requests are too rare for a count of misses. The time lost to them is evidence as well.
+        let is_faulty = |node: &NodeId| {
+            let responses = self.leases.get(*node).map(|it| it.responses).unwrap_or_default();
+            responses.is_evidently_faulty() || responses.waited(now) >= terms.timeout / 4
+        };
         let culprit =
             self.leases.culprits(4, now).first().copied().filter(|it| is_chargeable && is_faulty(it)).or(stuck);
         // The stall limit protects members. A node that is still joining gets only the failure timeout.
