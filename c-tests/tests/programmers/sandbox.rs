@@ -116,7 +116,8 @@ fn timed_a_pause_takes_the_failure_timeout() {
 #[test]
 fn every_command_finds_its_node() {
     let lines = [
-        "evensong history | grep -F '3 members'",
+        // The daemon writes its history on another thread, so the ring's record can be later than the ring.
+        "until evensong history | grep -F '3 members'; do sleep 0.1; done",
         "evensong report | grep -F 'matches the active configuration'",
         "evensong metrics | grep -x 'evensong_up 1'",
         "evensongd -t",
