@@ -453,7 +453,7 @@ pub static FAULTS: &[Fault] = &[
     },
     Fault {
         name: "too many clients", config: || knet().section("evensong {\n  ipc_clients_max: 16\n}"),
-        inject: |scene| scene.running = (0..16).map(|id| scene.client(3, "lab/flow.c").args(["idle", &id.to_string()]).spawn()).collect(),
+        inject: |scene| scene.connect_idle_clients(16),
         shown: ("client_limit", &[3]), words: "evensong.ipc_clients_max is reached", ..CLIENTS
     },
 

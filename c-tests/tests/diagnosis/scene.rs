@@ -191,4 +191,14 @@ impl Scene {
             self.running.push(client);
         }
     }
+
+    /// Connects clients to node 3, and waits for each. The test's own commands could otherwise take their places.
+    pub fn connect_idle_clients(&mut self, count: usize) {
+        for id in 0..count {
+            let mut client = self.client(3, "lab/flow.c").args(["idle", &id.to_string()]).spawn();
+            client.say("state");
+            client.expect_line("state");
+            self.running.push(client);
+        }
+    }
 }
