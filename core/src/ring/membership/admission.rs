@@ -18,6 +18,7 @@ pub mod candidacy;
 mod discovery;
 mod merging;
 mod reprieve;
+mod rescue;
 mod selection;
 
 use evensong_proto::ids::NodeId;

@@ -441,7 +441,7 @@ impl Monitor {
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             waits_for_many: self.suspects == 0 && member.flags & flag::WAITING_FOR_MANY != 0,
             is_spare: self.can_spare(&[node], scene),
-            is_replaceable: self.can_replace(node, scene),
+            is_replaceable: self.has_substitutes(node, scene),
             is_faulty: is_faulty(member, now),
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
@@ -451,12 +451,22 @@ impl Monitor {
         }
     }
 
-    fn can_replace(&self, node: NodeId, scene: &Scene<'_>) -> bool {
-        let others = self.leases.active().map(|(other, _)| other).filter(|other| *other != node);
-        let mut rest = Vec::from_iter(others.chain([scene.env.me]));
-        rest.extend(scene.peers.select_reaching(&rest, scene.env.now));
-        rest.sort_unstable();
-        scene.rule.could_be_quorate(&rest)
+    /// This node and the active members other than `nodes`.
+    fn rest(&self, nodes: &[NodeId], scene: &Scene<'_>) -> Vec<NodeId> {
+        self.leases.active().map(|(node, _)| node).filter(|node| !nodes.contains(node)).chain([scene.env.me]).collect()
+    }
+
+    /// Whether the members are a majority without `nodes`.
+    fn can_spare(&self, nodes: &[NodeId], scene: &Scene<'_>) -> bool {
+        scene.rule.is_majority(self.rest(nodes, scene))
+    }
+
+    /// Whether the members could have quorum without `node`, if necessary with the candidates that reach them.
+    fn has_substitutes(&self, node: NodeId, scene: &Scene<'_>) -> bool {
+        let mut ring = self.rest(&[node], scene);
+        ring.extend(scene.peers.select_reaching(&ring, scene.env.now));
+        ring.sort_unstable();
+        scene.rule.could_be_quorate(&ring)
     }
 
     /// Whether `accuser` was on this node's side of a split that has ended too late for it: it has rejected several

@@ -9,7 +9,7 @@
 //!   without them would have pacemaker fence the healthy nodes.
 //!
 //! corosync forms neither ring, because its gather waits. During a reprieve this node likewise stays in gather, and
-//! admits the returning nodes by a rescue (see `merging`). Clients see them leave and join in one membership change.
+//! admits the returning nodes by a `rescue`. Clients see them leave and join in one membership change.
 
 use evensong_proto::ids::NodeId;
 

@@ -66,12 +66,6 @@ impl Monitor {
         }
     }
 
-    /// Whether the active members, with this node and without `nodes`, are a majority.
-    pub(super) fn can_spare(&self, nodes: &[NodeId], scene: &Scene<'_>) -> bool {
-        let rest = self.leases.active().map(|(node, _)| node).filter(|node| !nodes.contains(node));
-        scene.rule.is_majority(rest.chain([scene.env.me]))
-    }
-
     /// Ends a stall that has reached the stall limit, by rejecting the member that causes it or by forming a new ring.
     pub(super) fn enforce_limit(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, waited) = (scene.env.now, self.stalls.waited(scene.env.now));
