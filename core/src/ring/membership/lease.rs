@@ -36,7 +36,7 @@ use crate::ring::terms::Terms;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
-use crate::wire::status::Incarnation;
+use crate::wire::status::{Incarnation, Status};
 use crate::wire::token::Token;
 
 /// The longest time for which `Leases::ask` skips a member that has just answered or whose daemon hangs. With the
@@ -384,10 +384,13 @@ impl Leases {
         }
     }
 
-    /// A candidate has answered the frame that this node sent at `sent`, with a promise that lasts `time`, counted from
-    /// `sent`. `echo` is that frame's stamp.
-    pub fn on_candidate_promise(&mut self, node: NodeId, (sent, echo): (Instant, u64), time: Span) {
-        let Some(terms) = self.terms.filter(|_| echo > self.renounced) else { return };
+    /// Records the promise in a candidate's answer to the frame that this node sent at `sent`, from when it counts.
+    pub fn on_candidate_status(&mut self, node: NodeId, sent: Instant, status: &Status) {
+        // A sender that lists no members still counts this node as one. Its promise is an ordinary one, which it drops
+        // as soon as it learns of its removal.
+        let is_binding = !status.members.is_empty() && status.echo > self.renounced;
+        let Some(terms) = self.terms.filter(|_| is_binding) else { return };
+        let time = Span::from_millis(status.promise_ms.into());
         self.from_candidates.retain(|_, until| *until > sent);
         let until = self.from_candidates.entry(node).or_default();
         *until = (*until).max(sent + terms.lease_of(time.min(terms.longest_promise())));

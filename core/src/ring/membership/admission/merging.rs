@@ -63,11 +63,8 @@ impl Membership {
         if answers && !renounces {
             self.promise_to_host(from, run, ring, now);
         }
-        // A sender that lists no members still counts this node as one. Its promise is an ordinary one, which it drops
-        // as soon as it learns of its removal.
-        if self.rank_flags() != 0 && !status.members.is_empty() {
-            let time = Span::from_millis(status.promise_ms.into());
-            self.monitor.leases.on_candidate_promise(from, (sent, status.echo), time);
+        if self.rank_flags() != 0 {
+            self.monitor.leases.on_candidate_status(from, sent, &status);
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_disjoint), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, &self.members, now);

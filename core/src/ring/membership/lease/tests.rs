@@ -19,18 +19,30 @@ fn host() -> Leases {
     leases
 }
 
+/// The status with which node 4, on a ring of its own, answers this stamp.
+fn promise(echo: u64) -> Status {
+    Status { echo, promise_ms: 8000, members: vec![NodeId(4)], ..Status::default() }
+}
+
+#[test]
+fn the_promise_of_a_node_that_has_not_noticed_its_removal_does_not_count() {
+    let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
+    leases.on_candidate_status(NodeId(4), at(5), &Status { members: Vec::new(), ..promise(100) });
+    assert_eq!(leases.expiry(NodeId(1), &rule), Some(at(1) + TERMS.lease_of(TIMEOUT)));
+}
+
 #[test]
 fn a_host_relies_on_no_promise_that_it_has_renounced_even_if_that_arrives_later() {
     let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
     let expiry = |leases: &Leases| leases.expiry(NodeId(1), &rule);
     let [alone, helped] = [1, 5].map(|second| Some(at(second) + TERMS.lease_of(TIMEOUT)));
-    leases.on_candidate_promise(NodeId(4), (at(5), 100), TIMEOUT);
+    leases.on_candidate_status(NodeId(4), at(5), &promise(100));
     assert_eq!(expiry(&leases), helped);
     leases.renounce_candidates(101);
     assert_eq!(expiry(&leases), alone);
-    leases.on_candidate_promise(NodeId(4), (at(5), 101), TIMEOUT);
+    leases.on_candidate_status(NodeId(4), at(5), &promise(101));
     assert_eq!(expiry(&leases), alone);
-    leases.on_candidate_promise(NodeId(4), (at(5), 102), TIMEOUT);
+    leases.on_candidate_status(NodeId(4), at(5), &promise(102));
     assert_eq!(expiry(&leases), helped);
 }
 
@@ -38,7 +50,7 @@ fn a_host_relies_on_no_promise_that_it_has_renounced_even_if_that_arrives_later(
 fn a_promise_from_before_the_last_synchronization_does_not_count() {
     let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
     leases.on_synchronized(100);
-    leases.on_candidate_promise(NodeId(4), (at(5), 100), TIMEOUT);
+    leases.on_candidate_status(NodeId(4), at(5), &promise(100));
     assert_eq!(leases.expiry(NodeId(1), &rule), Some(at(1) + TERMS.lease_of(TIMEOUT)));
 }
 
