@@ -96,11 +96,10 @@ impl Monitor {
             2 * witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count() >= witnesses().count().max(1)
         };
         let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
-        // Behind a backoff, requests are too rare for a count of misses. The time lost to them is evidence as well.
-        let is_faulty = |node: &NodeId| {
-            let responses = self.leases.get(*node).map(|it| it.responses).unwrap_or_default();
-            responses.is_evidently_faulty() || responses.waited(now) >= terms.timeout / 4
-        };
+        // If the other members have answered all requests, a single miss makes an outlier. So the culprit's missed
+        // requests must also explain a substantial part of the stall.
+        let is_faulty =
+            |node: &NodeId| self.leases.get(*node).is_some_and(|it| it.responses.waited(now) >= terms.timeout / 4);
         let culprit =
             self.leases.culprits(4, now).first().copied().filter(|it| is_chargeable && is_faulty(it)).or(stuck);
         // The stall limit protects members. A node that is still joining gets only the failure timeout.
