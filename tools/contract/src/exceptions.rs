@@ -300,7 +300,8 @@ fn is_starved(reference: &Run<'_>, node: usize) -> bool {
 }
 
 /// By how much a `gap` may exceed its bound while a node's port passes fewer packets than the clients send messages. A
-/// repair then passes now and then, and restarts the failure timeout. The contract's limit for heavy loss holds instead.
+/// repair or a step of that node's return then passes now and then, and restarts the failure timeout. The contract's
+/// limit for heavy loss holds instead, unless the ordinary bound is longer.
 ///
 /// Scenario: `packet-rate-is-too-low`.
 pub(crate) fn repairs_behind_a_limit(run: &Run<'_>, gap: &Period) -> Duration {

@@ -1,5 +1,7 @@
 //! A nearly idle cluster on the worst paths on which real corosync keeps a node and takes it back (`make lab-frontier`).
 
+use std::time::Duration;
+
 use evensong_contract::{parse, Engine};
 use evensong_sim::contract::Player;
 
@@ -120,5 +122,19 @@ fn delivery_resumes_soon_after_an_outage_that_follows_heavy_loss() {
         let history = Player::default().play(&scenario, Engine::Evensong, run);
         let resumed = history.records[1].deliveries.iter().find(|(at, _)| at.as_secs() >= 29);
         assert!(resumed.is_some_and(|(at, _)| at.as_secs() < 31), "run {run}: {resumed:?}");
+    }
+}
+
+/// Node 3 is the first to see the retransmit requests of node 2. The bound is the contract's *F* + 2 s.
+#[test]
+fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_successor() {
+    let scenario = parse("nodes 7\nat 0: limit 2 to 25 packets/s\nend at 60").expect("it is valid");
+    let bound = scenario.cluster.failure() + Duration::from_secs(2);
+    for run in 0..RUNS {
+        let history = Player::default().play(&scenario, Engine::Evensong, run);
+        let sent = history.records[2].deliveries.iter().filter(|(_, sender)| *sender == 3).map(|(at, _)| *at);
+        let times = Vec::from_iter(sent.chain([scenario.end()]));
+        let gap = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max();
+        assert!(gap.is_some_and(|gap| gap <= bound), "run {run}: {gap:?}");
     }
 }
