@@ -10,7 +10,7 @@ use crate::bounds::AT_ONCE;
 use crate::conditions::Faults;
 use crate::exceptions::{either_end, kept_without_service};
 use crate::history::History;
-use crate::measures::{round, Subject};
+use crate::measures::{round, Measure, Subject};
 use crate::run::Run;
 use crate::scenario::{Scenario, Step};
 use crate::verdict::{Property, Violation};
@@ -81,14 +81,12 @@ fn retain_worse(suspects: &mut Vec<Suspect>, scenario: &Scenario, histories: [&H
     suspects.retain_mut(|suspect| {
         // Both sides of a split must change together, whichever rings they had.
         let runs = if suspect.subject == Subject::Overlap { &whole } else { &comparable };
-        let [evensong, reference] = runs.each_ref().map(|run| suspect.subject.measure(run));
+        let measure = |subject: Subject| runs.each_ref().map(|run| subject.measure(run));
+        let is_worse = |[evensong, reference]: [Measure; 2]| evensong.value - evensong.allowance > reference.value;
+        let [evensong, reference] = measure(suspect.subject);
         suspect.evensong = suspect.evensong.min(evensong.value);
         suspect.reference = suspect.reference.max(reference.value);
-        let is_worse = |subject: Subject| {
-            let [evensong, reference] = runs.each_ref().map(|run| subject.measure(run));
-            evensong.value - evensong.allowance > reference.value
-        };
-        is_worse(suspect.subject) && is_worse(suspect.subject.without(kept_without_service(&runs[1])))
+        is_worse([evensong, reference]) && is_worse(measure(suspect.subject.without(kept_without_service(&runs[1]))))
     });
 }
 

@@ -183,7 +183,8 @@ fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Dura
 fn is_left_frozen(run: &Run<'_>, node: usize) -> bool {
     let (end, state) = (run.scenario.end(), run.conditions.at(run.scenario.end()));
     let has_left = |witness: usize| run.view_at(witness, end).is_some_and(|view| !view.members.contains(node));
-    state.is_frozen(node) && state.running().iter().filter(|it| run.cluster.all().contains(*it)).all(has_left)
+    let witnesses = state.running() & run.cluster.all();
+    state.is_frozen(node) && !witnesses.is_empty() && witnesses.iter().all(has_left)
 }
 
 fn removed(run: &Run<'_>, node: usize) -> Measure {

@@ -50,6 +50,12 @@ fn a_node_that_stays_paused_is_not_kept_by_a_ring_that_drops_it_without_quorum()
 }
 
 #[test]
+fn a_node_that_stays_paused_is_kept_if_no_node_runs_that_could_drop_it() {
+    let kept = Story::of("nodes 3; at 0: pause 3; at 5: stop 1,2; end at 6");
+    assert!(kept.clone().ring(2.0, &[1, 2], true).beside(&kept).contains(&Property::NoNeedlessLoss));
+}
+
+#[test]
 fn comparing_corosync_with_itself_can_raise_an_alarm() {
     let alarms =
         judge_reference(&cut().scenario, Repeats::LAB, |run| if run % 2 == 0 { blip() } else { cut() }.history);
