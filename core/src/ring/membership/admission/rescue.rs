@@ -6,6 +6,7 @@
 
 use evensong_proto::ids::NodeId;
 
+use super::candidacy::Rank;
 use super::merging::union;
 use crate::ring::env::Env;
 use crate::ring::membership::cause::Cause;
@@ -58,29 +59,31 @@ impl Membership {
             .then(|| self.propose_merge(members, env))
     }
 
-    /// Tries a rescue once more when the members have agreed on a ring without a majority. Unless the candidates are
-    /// contested, it does so even after a failed one, and with candidates that are in a membership change. Those may
-    /// have followed the other end of a broken link, whose merge ends now that the members have chosen.
+    /// Tries a rescue once more when the members have agreed on a ring without a majority. Unless former members have
+    /// a better claim, it does so even after a failed one, and with candidates that are in a membership change. Those
+    /// may have followed the other end of a broken link, whose merge ends now that the members have chosen.
     pub(in crate::ring) fn rescue_after_consensus(&mut self, env: &Env) -> Option<Demand> {
         let is_open = self.admission.merge.is_none() && self.is_losing_majority(env.me);
         if !is_open || std::mem::replace(&mut self.admission.has_had_last_try, true) {
             return None;
         }
-        let candidates = self.peers.select_reaching(&self.remaining(env.me), env.now);
-        if self.are_contested(&candidates) {
+        let hosts = self.remaining(env.me);
+        let candidates = self.peers.select_reaching(&hosts, env.now);
+        if self.rivals_come_first(&hosts, &candidates) {
             return self.rescue_after_wait(env);
         }
         self.rescue(env).or_else(|| self.rescue_with(candidates, env))
     }
 
-    /// Whether former members could get quorum with those of the `candidates` that reach them. Two sides that compete
-    /// for the same candidates can both fail.
-    fn are_contested(&self, candidates: &[NodeId]) -> bool {
+    /// Whether former members outrank these `hosts`, and could get quorum with those of the `candidates` that reach
+    /// them. Two sides that compete for the same candidates can both fail, and two that yield both lose quorum.
+    fn rivals_come_first(&self, hosts: &[NodeId], candidates: &[NodeId]) -> bool {
         let reaches = |node: &NodeId, rival: &NodeId| self.peers[*node].candidacy.reaches(*rival);
         let mut rivals = self.monitor.leases.nodes(|member| member.rejected.is_some());
         rivals.retain(|rival| !candidates.contains(rival) && candidates.iter().any(|node| reaches(node, rival)));
         let allies = candidates.iter().copied().filter(|node| rivals.iter().any(|rival| reaches(node, rival)));
-        !rivals.is_empty() && self.rule.could_be_quorate(&union(&rivals, &Vec::from_iter(allies)))
+        Rank::of(0, &rivals) > Rank::of(0, hosts)
+            && self.rule.could_be_quorate(&union(&rivals, &Vec::from_iter(allies)))
     }
 
     /// Tries a rescue with the candidates that there are, when a reprieve or another wait for the next ring ends.
