@@ -9,7 +9,7 @@ use crate::bounds::{Bounds, Cause, AT_ONCE, CHANGE};
 use crate::history::{View, PROBE_INTERVAL};
 use crate::nodes::Nodes;
 use crate::properties::loss::is_due_to_short_timeout;
-use crate::run::{length, Period, Run};
+use crate::run::{length, overlap, Period, Run};
 use crate::scenario::Limit;
 use crate::state::{Health, State};
 
@@ -223,6 +223,26 @@ pub(crate) fn stalls_before_the_timeout(run: &Run<'_>, stalls: &[Period]) -> Dur
 pub(crate) fn lossy_companion_wait(run: &Run<'_>, ring: &View, node: usize, wait: &Period) -> Duration {
     let companions = run.view_at(node, wait.start).map(|own| own.members.without(node)).unwrap_or_default();
     CHANGE * u32::from(has_heavy_loss(run, companions, ring.members, wait))
+}
+
+/// The part of `period` in which `node` and `ring`, both without quorum, stay apart because a member of one of them is
+/// waiting to join a quorate ring that is stalled. A merge would make them unavailable just when that ring may need
+/// their votes. They wait no longer than the bound of that ring's gap.
+///
+/// Scenario: `candidates-wait-for-a-stalled-ring`.
+pub(crate) fn stalled_host_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
+    let Some(own) = run.view_at(node, period.start).filter(|own| !own.quorate && !ring.quorate) else {
+        return Duration::ZERO;
+    };
+    let (waiting, state) = (own.members | ring.members, run.conditions.at(period.start));
+    let is_host = |host: &usize| {
+        run.view_at(*host, period.start).is_some_and(|view| view.quorate && (view.members & waiting).is_empty())
+            && waiting.iter().any(|candidate| state.in_contact(Nodes::one(candidate) | Nodes::one(*host)))
+    };
+    let bound = run.bounds(period.start).gap(Cause::Silence);
+    let stalls = run.cluster.all().iter().filter(is_host).flat_map(|host| run.stalls(host));
+    let allowed = |stall: Period| stall.start..stall.end.min(stall.start + bound);
+    stalls.map(|stall| overlap(period, &allowed(stall))).max().unwrap_or_default()
 }
 
 /// By how much `loser` may change later than `winner` if the link between them loses packets at random. Each side

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::budget::has_used_up_budget;
-use crate::exceptions::{arbiter_wait, is_removed_again, lossy_companion_wait, promises_end};
+use crate::exceptions::{arbiter_wait, is_removed_again, lossy_companion_wait, promises_end, stalled_host_wait};
 use crate::history::View;
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
@@ -66,7 +66,8 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
             }
             continue;
         };
-        let contact = length(period) - promise_wait(run, ring, node, period);
+        let wait = promise_wait(run, ring, node, period).max(stalled_host_wait(run, ring, node, period));
+        let contact = length(period) - wait;
         undisturbed += contact;
         total += contact;
         inquorate_time = if ring.quorate { Duration::ZERO } else { inquorate_time + contact };

@@ -178,3 +178,16 @@ fn a_node_may_go_if_its_packet_rate_stalls_corosync_for_a_token_timeout() {
     assert_eq!([3.5, 3.75].map(|gap| loses(without(3, &[1, 2]), gap)), [true, false]);
     assert!(loses(without(2, &[1, 3]), 3.75), "a node without a limit must stay");
 }
+
+#[test]
+fn nodes_without_quorum_may_stay_apart_only_while_the_ring_that_they_wait_for_is_stalled() {
+    let start = Story::named("candidates-wait-for-a-stalled-ring").ring(0.1, &[1, 2, 3], true);
+    let started = start.ring(5.0, &[4], false).ring(5.0, &[5], false);
+    let is_late = |stall_end, merged| {
+        let story = started.clone().stall(3.0, stall_end).ring(merged, &[4, 5], false);
+        story.violated().contains(&Return)
+    };
+    assert_eq!([7.9, 8.1].map(|merged| is_late(4.0, merged)), [false, true], "the stall is over at their start");
+    assert_eq!([14.9, 15.1].map(|merged| is_late(12.0, merged)), [false, true]);
+    assert_eq!([18.8, 19.0].map(|merged| is_late(24.0, merged)), [false, true], "a gap may last 12.89 s");
+}
