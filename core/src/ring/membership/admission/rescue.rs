@@ -75,15 +75,16 @@ impl Membership {
         self.rescue(env).or_else(|| self.rescue_with(candidates, env))
     }
 
-    /// Whether former members outrank these `hosts`, and could get quorum with those of the `candidates` that reach
-    /// them. Two sides that compete for the same candidates can both fail, and two that yield both lose quorum.
+    /// Whether former members could get quorum with those of the `candidates` that reach them, and these `hosts` must
+    /// yield. Two sides that compete for the same candidates can both fail, and two that yield both lose quorum. So
+    /// only the higher-ranking side goes on, and only if it needs the votes.
     fn rivals_come_first(&self, hosts: &[NodeId], candidates: &[NodeId]) -> bool {
         let reaches = |node: &NodeId, rival: &NodeId| self.peers[*node].candidacy.reaches(*rival);
         let mut rivals = self.monitor.leases.nodes(|member| member.rejected.is_some());
         rivals.retain(|rival| !candidates.contains(rival) && candidates.iter().any(|node| reaches(node, rival)));
         let allies = candidates.iter().copied().filter(|node| rivals.iter().any(|rival| reaches(node, rival)));
-        Rank::of(0, &rivals) > Rank::of(0, hosts)
-            && self.rule.could_be_quorate(&union(&rivals, &Vec::from_iter(allies)))
+        let has_claim = Rank::of(0, hosts) > Rank::of(0, &rivals) && !self.rule.could_be_quorate(hosts);
+        !has_claim && !rivals.is_empty() && self.rule.could_be_quorate(&union(&rivals, &Vec::from_iter(allies)))
     }
 
     /// Tries a rescue with the candidates that there are, when a reprieve or another wait for the next ring ends.
