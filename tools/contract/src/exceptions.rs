@@ -225,9 +225,9 @@ pub(crate) fn lossy_companion_wait(run: &Run<'_>, ring: &View, node: usize, wait
     CHANGE * u32::from(has_heavy_loss(run, companions, ring.members, wait))
 }
 
-/// The part of `period` in which `node` and `ring`, both without quorum, stay apart because a member of one of them is
-/// waiting to join a quorate ring that is stalled. A merge would make them unavailable just when that ring may need
-/// their votes. They wait no longer than the bound of that ring's gap.
+/// The part of `period` in which `node` and `ring`, both without quorum, stay apart because a member of one of them
+/// reaches all members of a quorate ring that is stalled. A merge would make them unavailable just when that ring may
+/// need their votes. Each stall excuses no more than the bound of a gap.
 ///
 /// Scenario: `candidates-wait-for-a-stalled-ring`.
 pub(crate) fn stalled_host_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
@@ -235,10 +235,12 @@ pub(crate) fn stalled_host_wait(run: &Run<'_>, ring: &View, node: usize, period:
         return Duration::ZERO;
     };
     let (waiting, state) = (own.members | ring.members, run.conditions.at(period.start));
-    let is_host = |host: &usize| {
-        run.view_at(*host, period.start).is_some_and(|view| view.quorate && (view.members & waiting).is_empty())
-            && waiting.iter().any(|candidate| state.in_contact(Nodes::one(candidate) | Nodes::one(*host)))
+    let is_awaited = |view: &View| {
+        let reaches_all =
+            |node: usize| view.members.iter().all(|it| state.in_contact(Nodes::one(node) | Nodes::one(it)));
+        view.quorate && (view.members & waiting).is_empty() && waiting.iter().any(reaches_all)
     };
+    let is_host = |host: &usize| run.view_at(*host, period.start).is_some_and(is_awaited);
     let bound = run.bounds(period.start).gap(Cause::Silence);
     let stalls = run.cluster.all().iter().filter(is_host).flat_map(|host| run.stalls(host));
     let allowed = |stall: Period| stall.start..stall.end.min(stall.start + bound);
