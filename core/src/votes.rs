@@ -71,6 +71,13 @@ impl QuorumRule {
         self.total > 0 && self.sum(nodes) >= self.unaided.into()
     }
 
+    /// Whether these nodes are a majority, or are certain to win a tie.
+    pub(crate) fn is_certain(&self, nodes: &[NodeId]) -> bool {
+        let has_holder = |holders: &Vec<NodeId>| !holders.is_empty() && holders.iter().all(|node| nodes.contains(node));
+        self.is_majority(nodes.iter().copied())
+            || self.could_be_quorate(nodes) && self.tie_holders.as_ref().is_some_and(has_holder)
+    }
+
     /// Whether one side of a split must give up quorum: the other nodes could be quorate, and the configuration does
     /// not give this side an equal claim, as `two_node` or a device would. The side has these `votes`, and consists of
     /// the nodes for which `has` is true.

@@ -1,4 +1,4 @@
-//! Which node leaves when a link between two members breaks, and another fault passes meanwhile.
+//! Which node leaves when a link between two members breaks or a split ends, and another fault passes meanwhile.
 
 use evensong_contract::{parse, Engine};
 use evensong_sim::contract::Player;
@@ -24,4 +24,22 @@ fn a_silence_that_has_ended_does_not_decide_a_conflict() {
 fn members_that_have_seen_different_silences_remove_the_same_node() {
     let losers = losers("nodes 4; at 1: cut 2 - 3; at 1: cut 1 - 2 for 5.5; at 1: cut 4 - 3 for 5.5");
     assert!(losers == [2] || losers == [3], "{losers:?}");
+}
+
+/// A busy host can delay one node of a pair just as a split ends. Neither of these rings has a quorum to save
+/// by admitting the other node at once: the first wins the tie, and node 1 of the second has been removed.
+#[test]
+fn a_rescue_that_saves_no_quorum_waits_for_both_nodes_of_a_pair() {
+    let timers = "transport udpu; token 2; failure_timeout 3; token_coefficient 0";
+    let tie = "at 0.037: cut 1,3 - 2,4; at 2.884: heal; at 2.884: pause 2 for 0.038";
+    let hang = "at 0.042: cut 1,4,5 - 2,3; at 1.931: hang 1 for 6.65; at 8.387: heal; at 8.581: pause 2 for 0.046";
+    for (cluster, steps, companion) in [("nodes 4; auto_tie_breaker", tie, 4), ("nodes 5", hang, 3)] {
+        let scenario = parse(&format!("{cluster}; {timers}; {steps}; end at 12").replace("; ", "\n"));
+        let scenario = scenario.expect("it is valid");
+        for run in 0..10 {
+            let history = Player::default().play(&scenario, Engine::Evensong, run);
+            let departures = &history.records[1].departures;
+            assert!(departures.iter().all(|(_, node)| *node != companion), "{cluster}, run {run}: {departures:?}");
+        }
+    }
 }
