@@ -73,18 +73,21 @@ impl QuorumRule {
 
     /// Whether these nodes are a majority, or are certain to win a tie.
     pub(crate) fn is_certain(&self, nodes: &[NodeId]) -> bool {
-        let has_holder = |holders: &Vec<NodeId>| !holders.is_empty() && holders.iter().all(|node| nodes.contains(node));
         self.is_majority(nodes.iter().copied())
-            || self.could_be_quorate(nodes) && self.tie_holders.as_ref().is_some_and(has_holder)
+            || self.could_be_quorate(nodes) && self.wins_tie(|node| nodes.contains(&node)) == Some(true)
+    }
+
+    /// Whether the nodes for which `has` is true are known to win a tie; `None` if no node decides ties.
+    fn wins_tie(&self, has: impl Fn(NodeId) -> bool) -> Option<bool> {
+        self.tie_holders.as_ref().map(|holders| !holders.is_empty() && holders.iter().copied().all(has))
     }
 
     /// Whether one side of a split must give up quorum: the other nodes could be quorate, and the configuration does
     /// not give this side an equal claim, as `two_node` or a device would. The side has these `votes`, and consists of
     /// the nodes for which `has` is true.
     pub(crate) fn is_outvoted(&self, votes: u64, has: impl Fn(NodeId) -> bool) -> bool {
-        let has_holder = |holders: &Vec<NodeId>| !holders.is_empty() && holders.iter().all(|node| has(*node));
-        let has_claim = votes >= self.unaided.into()
-            || votes >= self.with_help.into() && self.tie_holders.as_ref().is_none_or(has_holder);
+        let has_claim =
+            votes >= self.unaided.into() || votes >= self.with_help.into() && self.wins_tie(&has) != Some(false);
         !has_claim && self.could_suffice(u64::from(self.total).saturating_sub(votes), |node| !has(node))
     }
 
