@@ -9,7 +9,7 @@
 use super::congestion::Sent;
 use crate::time::{Instant, Span};
 
-/// Retransmissions may displace client messages for the token timeout divided by this.
+/// Retransmissions may displace client messages for `Env::shortest_timeout` divided by this.
 const WAITS_PER_TIMEOUT: u64 = 4;
 
 /// The record of visits in which retransmissions have displaced client messages.
@@ -22,8 +22,8 @@ pub struct Precedence {
 impl Precedence {
     /// The part of a `visit` that retransmissions may use while client messages are waiting.
     #[inline]
-    pub fn limit(&self, visit: Sent, token_timeout: Span, now: Instant) -> Sent {
-        let is_overdue = self.displaced.is_some_and(|at| now.since(at) >= token_timeout / WAITS_PER_TIMEOUT);
+    pub fn limit(&self, visit: Sent, timeout: Span, now: Instant) -> Sent {
+        let is_overdue = self.displaced.is_some_and(|at| now.since(at) >= timeout / WAITS_PER_TIMEOUT);
         Sent { frames: visit.frames.saturating_sub(is_overdue.into()), bytes: visit.bytes / 2 }
     }
 
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn displaced_messages_get_one_frame_in_each_quarter_of_the_token_timeout() {
+    fn displaced_messages_get_one_frame_in_each_quarter_of_the_timeout() {
         let mut precedence = Precedence::default();
         let limits = [0, 500, 999, 1000, 1001, 2000, 2001].map(|ms| {
             let now = Instant(0) + Span::from_millis(ms);

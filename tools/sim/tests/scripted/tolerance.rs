@@ -128,13 +128,16 @@ fn delivery_resumes_soon_after_an_outage_that_follows_heavy_loss() {
 /// Node 3 is the first to see the retransmit requests of node 2. The bound is the contract's *F* + 2 s.
 #[test]
 fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_successor() {
-    let scenario = parse("nodes 7\nat 0: limit 2 to 25 packets/s\nend at 60").expect("it is valid");
-    let bound = scenario.cluster.failure() + Duration::from_secs(2);
-    for run in 0..RUNS {
-        let history = Player::default().play(&scenario, Engine::Evensong, run);
-        let sent = history.records[2].deliveries.iter().filter(|(_, sender)| *sender == 3).map(|(at, _)| *at);
-        let times = Vec::from_iter(sent.chain([scenario.end()]));
-        let gap = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max();
-        assert!(gap.is_some_and(|gap| gap <= bound), "run {run}: {gap:?}");
+    for timeouts in ["token 3", "token 30\nfailure_timeout 5"] {
+        let steps = "at 0: limit 2 to 25 packets/s\nend at 60";
+        let scenario = parse(&format!("nodes 7\n{timeouts}\n{steps}")).expect("it is valid");
+        let bound = scenario.cluster.failure() + Duration::from_secs(2);
+        for run in 0..RUNS {
+            let history = Player::default().play(&scenario, Engine::Evensong, run);
+            let sent = history.records[2].deliveries.iter().filter(|(_, sender)| *sender == 3).map(|(at, _)| *at);
+            let times = Vec::from_iter([Duration::ZERO].into_iter().chain(sent).chain([scenario.end()]));
+            let gap = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max();
+            assert!(gap.is_some_and(|gap| gap <= bound), "{timeouts:?}, run {run}: {gap:?}");
+        }
     }
 }
