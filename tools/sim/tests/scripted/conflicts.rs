@@ -1,6 +1,6 @@
 //! Which node leaves when a link between two members breaks or a split ends, and another fault passes meanwhile.
 
-use evensong_contract::{parse, Engine};
+use evensong_contract::{parse, Engine, Record};
 use evensong_sim::contract::Player;
 
 /// The nodes that have lost quorum at any time, in the first 14 s of a scenario.
@@ -41,5 +41,18 @@ fn a_rescue_that_saves_no_quorum_waits_for_both_nodes_of_a_pair() {
             let departures = &history.records[1].departures;
             assert!(departures.iter().all(|(_, node)| *node != companion), "{cluster}, run {run}: {departures:?}");
         }
+    }
+}
+
+/// Node 3 can follow the rescue of node 1 only when node 2 has released it from its promise. Node 2 forms its own ring
+/// at the moment of its last request to node 3, and must not hold that news back until the request is answered.
+#[test]
+fn the_loser_of_a_conflict_announces_its_ring_in_time_for_the_rescue_of_the_winner() {
+    let scenario = parse("nodes 5\nat 0: stop 4\nat 1: stop 5\nat 3: cut 1 - 2\nat 5: start 4,5\nend at 25");
+    let scenario = scenario.expect("it is valid");
+    for run in 0..10 {
+        let history = Player::default().play(&scenario, Engine::Evensong, run);
+        let keeps_quorum = |record: &&Record| record.views.iter().all(|view| view.quorate);
+        assert_eq!(history.records[..3].iter().filter(keeps_quorum).count(), 2, "run {run}");
     }
 }

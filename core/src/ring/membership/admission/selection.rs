@@ -32,8 +32,9 @@ impl Peers {
         let periods = (pairs as u64 / FULL_RATE_PAIRS).clamp(1, PERIODS_MAX);
         polled.retain(|node| {
             let peer = self.entry(*node);
+            // News of a ring releases a promise, so it does not wait for the answer to an earlier request.
             (peer.candidacy.take_turn(periods, peer.contact.sent, now) || host == Some(*node))
-                && !peer.contact.is_busy(now)
+                && (std::mem::take(&mut peer.awaits_news) || !peer.contact.is_busy(now))
         });
         polled
     }

@@ -22,6 +22,8 @@ pub struct Peer {
     pub budget: Budget,
     /// Whether the path to the node may drop large frames, so that only statuses padded to full size prove contact.
     pub needs_full_size: bool,
+    /// Whether the node is a former member that has not yet been told of this node's new ring.
+    pub awaits_news: bool,
 }
 
 /// The records. An unknown node has an empty one.

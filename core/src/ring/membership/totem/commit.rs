@@ -18,6 +18,7 @@ use crate::output::{LogLevel, Output};
 use crate::ring::env::{log, Call, Env, Outputs};
 use crate::ring::membership::admission::candidacy::INTEREST;
 use crate::ring::membership::cause::Cause;
+use crate::ring::membership::contact::peers::Peer;
 use crate::ring::membership::contact::stall::{StallClock, UNCHARGED};
 use crate::ring::membership::lease::Member;
 use crate::ring::membership::lease::Permit;
@@ -265,7 +266,8 @@ impl Membership {
             // because the stamp that it echoes must first become too old. So this polling must last longer than that.
             let extra = if env.data_path == DataPath::Multicast { INTEREST } else { Span::ZERO };
             self.poll(node, terms.timeout + extra, env.now);
-            let budget = &mut self.peers.meet(node, member.incarnation).budget;
+            let Peer { budget, awaits_news, .. } = self.peers.meet(node, member.incarnation);
+            *awaits_news = true;
             // A ring without a majority charges nothing, because it cannot tell which side caused the stall. A member
             // that was merely omitted from the ring is not charged either.
             if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {
