@@ -209,6 +209,14 @@ impl Monitor {
         self.surprised
     }
 
+    /// Whether this node has just resumed from a pause, and a member has gone on without it meanwhile. Lapsed promises
+    /// alone do not prove that: the members may have been paused too, and candidates may keep up the lease.
+    pub fn was_removed_in_pause(&self, now: Instant) -> bool {
+        let has_gone_on = |member: &Member| matches!(member.rejected, Some(Cause::MovedOn | Cause::RejectsThisNode));
+        let is_recent = self.resumed.zip(self.leases.terms).is_some_and(|(at, terms)| now < at + terms.round());
+        is_recent && self.leases.all().any(|(_, member)| has_gone_on(member))
+    }
+
     /// Gives the members time to answer if this node has not run for a while.
     pub fn notice_pause(&mut self, peers: &Peers, rule: &QuorumRule, &Env { me, now, .. }: &Env) {
         let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };

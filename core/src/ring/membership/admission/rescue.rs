@@ -54,8 +54,9 @@ impl Membership {
         let has_former = is_viable || former.iter().any(|node| members.contains(node));
         let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
         let is_complete = companions.chain(former.iter().filter(|_| has_former)).all(|node| members.contains(node));
-        // Quorum is not about to end if the hosts are certain of it, and has ended if a pause outlasted their promises.
-        let is_urgent = reprieve.is_none() && !self.rule.is_certain(&hosts) && self.monitor.resumed().is_none();
+        // No quorum is at stake if the hosts are certain of it, or if this node has already been removed.
+        let is_at_stake = !self.rule.is_certain(&hosts) && !self.monitor.was_removed_in_pause(env.now);
+        let is_urgent = reprieve.is_none() && is_at_stake;
         (hosts.first() == Some(&env.me) && suffices && (is_complete || is_urgent))
             .then(|| self.propose_merge(members, env))
     }
