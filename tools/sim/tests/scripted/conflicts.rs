@@ -73,3 +73,13 @@ fn a_survivor_that_no_member_has_removed_keeps_quorum_with_one_node_of_a_pair() 
         }
     }
 }
+
+/// Node 3 steps down during a pause of node 1 that is shorter than the failure timeout. Node 2 will not come back, and
+/// corosync keeps quorum here.
+#[test]
+fn a_resumed_node_keeps_quorum_with_those_former_members_that_answer() {
+    let cluster = "nodes 4; auto_tie_breaker; token 2; token_coefficient 0; failure_timeout 3";
+    let steps = "at 0: cut 1,2,3 - 4; at 6.084: heal; at 6.917: cut 2 - *; at 7.504: pause 1 for 2.583";
+    let losers = losers(&format!("{cluster}; {steps}"));
+    assert!(losers.contains(&3) && !losers.contains(&1), "{losers:?}");
+}

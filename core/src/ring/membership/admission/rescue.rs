@@ -46,18 +46,18 @@ impl Membership {
         // After the threshold has been lowered, only former members are known not to raise it again.
         let keeps_threshold = self.rule.counts_absent_nodes() || members.iter().all(|node| self.members.contains(node));
         let suffices = members.len() > hosts.len() && keeps_threshold && self.rule.could_be_quorate(&members);
-        // Unless quorum is about to end, there is time to wait for the whole ring of each guest. Former members return
-        // together: one that is left out could be fenced, and the others would withhold quorum for their promises to
-        // it. The loser of a conflict cannot come with the others.
+        // Unless quorum is about to end, former members return together: one that is left out could be fenced, and the
+        // others would withhold quorum for their promises to it. The loser of a conflict cannot come with the others.
+        let has_time = reprieve.is_some() || self.rule.is_certain(&hosts);
         let former =
             self.monitor.leases.nodes(|it| it.rejected.is_some_and(|cause| !matches!(cause, Cause::Conflict(_))));
         let has_former = is_viable || former.iter().any(|node| members.contains(node));
-        let companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
-        let is_complete = companions.chain(former.iter().filter(|_| has_former)).all(|node| members.contains(node));
-        // No quorum is at stake if the hosts are certain of it, or if this node has already been removed.
-        let is_at_stake = !self.rule.is_certain(&hosts) && !self.monitor.was_removed_in_pause(env.now);
-        let is_urgent = reprieve.is_none() && is_at_stake;
-        (hosts.first() == Some(&env.me) && suffices && (is_complete || is_urgent))
+        let awaits_former = has_time && has_former && !former.iter().all(|node| members.contains(node));
+        // Nor is a guest taken from its companions then, or by a node whose lease has ended during a pause.
+        let mut companions = members.iter().flat_map(|node| &self.peers[*node].candidacy.members);
+        let keeps_rings_whole = has_time || self.monitor.was_removed_in_pause(env.now);
+        let awaits_companion = keeps_rings_whole && !companions.all(|node| members.contains(node));
+        (hosts.first() == Some(&env.me) && suffices && !awaits_former && !awaits_companion)
             .then(|| self.propose_merge(members, env))
     }
 
