@@ -440,11 +440,15 @@ impl Monitor {
     fn record(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Record {
         let (now, Some(member)) = (scene.env.now, self.leases.get(node)) else { return Record::default() };
         let earliest_since = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
+        // The members last heard a silent node at slightly different times. Once one of them has followed its accuser,
+        // the others must follow too, or a further conflict could part them. So a second accuser halves the patience.
+        let has_two_accusers = self.reports().filter(|(_, _, accused)| *accused == node).count() > 1;
+        let patience = terms.lease() / if has_two_accusers { 4 } else { 2 };
         Record {
             is_guest: scene.is_guest(node),
             // A member is silent only if it has missed a request, because during short stalls a large ring polls only
             // the suspects.
-            is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now)
+            is_silent: member.responses.is_missing() && self.leases.is_late(member, patience, now)
                 || self.reports().any(|(_, by, accused)| accused == node && self.shares_side(by, terms, now)),
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             waits_for_many: self.suspects == 0 && member.flags & flag::WAITING_FOR_MANY != 0,

@@ -50,10 +50,10 @@ fn a_rescue_that_saves_no_quorum_waits_for_both_nodes_of_a_pair() {
 fn the_loser_of_a_conflict_announces_its_ring_in_time_for_the_rescue_of_the_winner() {
     let scenario = parse("nodes 5\nat 0: stop 4\nat 1: stop 5\nat 3: cut 1 - 2\nat 5: start 4,5\nend at 25");
     let scenario = scenario.expect("it is valid");
-    for run in 0..10 {
-        let history = Player::default().play(&scenario, Engine::Evensong, run);
+    for seed in 0..10 {
+        let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
         let keeps_quorum = |record: &&Record| record.views.iter().all(|view| view.quorate);
-        assert_eq!(history.records[..3].iter().filter(keeps_quorum).count(), 2, "run {run}");
+        assert_eq!(history.records[..3].iter().filter(keeps_quorum).count(), 2, "seed {seed}");
     }
 }
 
@@ -82,4 +82,18 @@ fn a_resumed_node_keeps_quorum_with_those_former_members_that_answer() {
     let steps = "at 0: cut 1,2,3 - 4; at 6.084: heal; at 6.917: cut 2 - *; at 7.504: pause 1 for 2.583";
     let losers = losers(&format!("{cluster}; {steps}"));
     assert!(losers.contains(&3) && !losers.contains(&1), "{losers:?}");
+}
+
+/// Node 2 resumes and rejects node 1, which has paused meanwhile. Node 4 has missed node 1 for just long enough to
+/// follow, and node 3 for 0.2 s less. Then node 2 steps down, which leaves node 4 as the only accuser.
+#[test]
+fn a_member_follows_a_second_accuser_of_a_silent_node() {
+    let cluster = "nodes 4; auto_tie_breaker; transport udpu; token 2; failure_timeout 3; token_coefficient 0";
+    let steps = "at 0.041940108: pause 2 for 2.7; at 1.751042473: pause 1 for 2.7; end at 8";
+    let scenario = parse(&format!("{cluster}; {steps}").replace("; ", "\n")).expect("it is valid");
+    let history = Player { holds_token_early: true, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
+    for (witness, companion) in [(3, 4), (4, 3)] {
+        let left = Vec::from_iter(history.records[witness - 1].departures.iter().map(|(_, node)| *node));
+        assert!(left.contains(&1) && !left.contains(&companion), "node {witness}: {left:?}");
+    }
 }
