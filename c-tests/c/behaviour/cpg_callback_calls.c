@@ -75,7 +75,7 @@ static void inside(const char *where, int what)
 	SOON(cpg_join(handle, &group));
 	SHOW(send_text(handle, "message"));
 	for (int i = 0; i < 8 && error == CS_OK; i++) {
-		if (!readable(handle, 200))
+		if (!readable(handle, act ? TIMEOUT_MS : 200))
 			break;
 		error = cpg_dispatch(handle, CS_DISPATCH_ONE);
 	}

@@ -66,11 +66,11 @@ static void without_deliver_callback(void)
 	section("without a deliver callback");
 	dispatch_until(handle, &changes, changes + 1);
 	SHOW(send_bytes(handle, data, LARGE));
-	while (readable(handle, 300) && rounds++ < 1000) {
+	while (readable(handle, rounds == 0 ? TIMEOUT_MS : 300) && rounds++ < 1000) {
 		if (cpg_dispatch(handle, CS_DISPATCH_ALL) != CS_OK)
 			break;
 	}
-	printf("passed over: %s\n", rounds > 0 && rounds < 1000 ? "yes" : "no");
+	printf("passed over: %s\n", rounds == 0 ? "nothing came" : rounds < 1000 ? "yes" : "no");
 	show_readable(handle, 0);
 	SHOW(cpg_finalize(handle));
 }

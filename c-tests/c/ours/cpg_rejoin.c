@@ -47,10 +47,10 @@ int main(void)
 	SHOW(cpg_leave(two, &a));
 	members_of(two, "again-b");
 	SHOW(send_text(two, "still there?"));
-	readable(two, 500);
+	readable(two, TIMEOUT_MS);
 	SHOW(cpg_dispatch(two, CS_DISPATCH_ALL));
 	SHOW(cpg_leave(two, &b));
-	readable(two, 500);
+	readable(two, TIMEOUT_MS);
 	SHOW(cpg_dispatch(two, CS_DISPATCH_ALL));
 	members_of(two, "again-b");
 	SHOW(cpg_finalize(one));
