@@ -97,3 +97,9 @@ fn a_member_follows_a_second_accuser_of_a_silent_node() {
         assert!(left.contains(&1) && !left.contains(&companion), "node {witness}: {left:?}");
     }
 }
+
+/// Nodes 2 and 4 have not heard node 1 for the failure timeout, but node 3 has missed it for only a third of that.
+#[test]
+fn a_returning_minority_cannot_have_a_briefly_paused_node_removed() {
+    assert_eq!(losers("nodes 4; auto_tie_breaker; at 0: cut 2,4 - 1,3 for 8.8; at 6.5: pause 1 for 4"), [2, 4]);
+}
