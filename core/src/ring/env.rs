@@ -126,11 +126,6 @@ impl Env {
         Span(self.base_token().0 + self.join_round().0)
     }
 
-    /// The token timeout, or the failure timeout of a leased ring if the operator has set that lower.
-    pub fn shortest_timeout(&self) -> Span {
-        self.terms.map_or(self.config.token, |terms| self.config.token.min(terms.timeout))
-    }
-
     /// The timeout that a single rotation must stay below.
     pub fn rotation_limit(&self) -> Span {
         let timeout = self.configured.heartbeat.unwrap_or(self.config.token);

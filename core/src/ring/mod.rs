@@ -475,7 +475,7 @@ impl<M> Ring<M> {
         let frames = self.policy.allowance(&token, backlog, view, env);
         let whole = Sent { frames, bytes: self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes) };
         let has_messages = !self.outbox.regular.is_empty();
-        let limit = if has_messages { self.precedence.limit(whole, env.shortest_timeout(), env.now) } else { whole };
+        let limit = if has_messages { self.precedence.limit(whole, env.rotation_limit(), env.now) } else { whole };
         let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
         let new = self.send_new(&mut token, frames, resent, outputs);
         self.precedence.on_visit(has_messages && resent.frames > 0 && new == 0, self.env.now);

@@ -9,7 +9,7 @@
 use super::congestion::Sent;
 use crate::time::{Instant, Span};
 
-/// Retransmissions may displace client messages for `Env::shortest_timeout` divided by this.
+/// Retransmissions may displace client messages for `Env::rotation_limit` divided by this.
 const WAITS_PER_TIMEOUT: u64 = 4;
 
 /// The record of visits in which retransmissions have displaced client messages.

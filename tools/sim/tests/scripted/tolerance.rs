@@ -132,12 +132,12 @@ fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_success
         let steps = "at 0: limit 2 to 25 packets/s\nend at 60";
         let scenario = parse(&format!("nodes 7\n{timeouts}\n{steps}")).expect("it is valid");
         let bound = scenario.cluster.failure() + Duration::from_secs(2);
-        for run in 0..RUNS {
-            let history = Player::default().play(&scenario, Engine::Evensong, run);
+        for seed in 0..RUNS.into() {
+            let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
             let sent = history.records[2].deliveries.iter().filter(|(_, sender)| *sender == 3).map(|(at, _)| *at);
             let times = Vec::from_iter([Duration::ZERO].into_iter().chain(sent).chain([scenario.end()]));
             let gap = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max();
-            assert!(gap.is_some_and(|gap| gap <= bound), "{timeouts:?}, run {run}: {gap:?}");
+            assert!(gap.is_some_and(|gap| gap <= bound), "{timeouts:?}, seed {seed}: {gap:?}");
         }
     }
 }
