@@ -1,11 +1,16 @@
 //! Which node leaves when a link between two members breaks or a split ends, and another fault passes meanwhile.
 
-use evensong_contract::{parse, Engine, Record};
+use evensong_contract::{parse, Engine, Record, Scenario};
 use evensong_sim::contract::Player;
+
+/// Parses a scenario whose lines are separated by semicolons.
+fn scenario(text: &str) -> Scenario {
+    parse(&text.replace("; ", "\n")).expect("it is valid")
+}
 
 /// The nodes that have lost quorum at any time, in the first 14 s of a scenario.
 fn losers(steps: &str) -> Vec<usize> {
-    let scenario = parse(&format!("{}\nend at 14", steps.replace("; ", "\n"))).expect("it is valid");
+    let scenario = scenario(&format!("{steps}; end at 14"));
     let history = Player::default().play(&scenario, Engine::Evensong, 0);
     assert_eq!(history.broken, None);
     let records = (1..).zip(&history.records);
@@ -34,8 +39,7 @@ fn a_rescue_that_saves_no_quorum_waits_for_both_nodes_of_a_pair() {
     let tie = "at 0.037: cut 1,3 - 2,4; at 2.884: heal; at 2.884: pause 2 for 0.038";
     let hang = "at 0.042: cut 1,4,5 - 2,3; at 1.931: hang 1 for 6.65; at 8.387: heal; at 8.581: pause 2 for 0.046";
     for (cluster, steps, companion) in [("nodes 4; auto_tie_breaker", tie, 4), ("nodes 5", hang, 3)] {
-        let scenario = parse(&format!("{cluster}; {timers}; {steps}; end at 12").replace("; ", "\n"));
-        let scenario = scenario.expect("it is valid");
+        let scenario = scenario(&format!("{cluster}; {timers}; {steps}; end at 12"));
         for run in 0..10 {
             let history = Player::default().play(&scenario, Engine::Evensong, run);
             let departures = &history.records[1].departures;
@@ -48,8 +52,7 @@ fn a_rescue_that_saves_no_quorum_waits_for_both_nodes_of_a_pair() {
 /// at the moment of its last request to node 3, and must not hold that news back until the request is answered.
 #[test]
 fn the_loser_of_a_conflict_announces_its_ring_in_time_for_the_rescue_of_the_winner() {
-    let scenario = parse("nodes 5\nat 0: stop 4\nat 1: stop 5\nat 3: cut 1 - 2\nat 5: start 4,5\nend at 25");
-    let scenario = scenario.expect("it is valid");
+    let scenario = scenario("nodes 5; at 0: stop 4; at 1: stop 5; at 3: cut 1 - 2; at 5: start 4,5; end at 25");
     for seed in 0..10 {
         let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
         let keeps_quorum = |record: &&Record| record.views.iter().all(|view| view.quorate);
@@ -66,7 +69,7 @@ fn a_survivor_that_no_member_has_removed_keeps_quorum_with_one_node_of_a_pair() 
         "transport udpu; token 2; token_coefficient 0; failure_timeout 3; at 0: cut 1,4 - 2,3; at 6.28: hang 4; \
         at 6.822: pause 1,2,3 for 3.257; at 9.263: heal 1,4 - 2; end at 20";
     for steps in [failure, pause] {
-        let scenario = parse(&format!("nodes 4; auto_tie_breaker; {steps}").replace("; ", "\n")).expect("it is valid");
+        let scenario = scenario(&format!("nodes 4; auto_tie_breaker; {steps}"));
         for run in 0..5 {
             let views = &Player::default().play(&scenario, Engine::Evensong, run).records[0].views;
             assert!(views.iter().all(|view| view.quorate), "{steps}, run {run}: {views:?}");
@@ -90,7 +93,7 @@ fn a_resumed_node_keeps_quorum_with_those_former_members_that_answer() {
 fn a_member_follows_a_second_accuser_of_a_silent_node() {
     let cluster = "nodes 4; auto_tie_breaker; transport udpu; token 2; failure_timeout 3; token_coefficient 0";
     let steps = "at 0.041940108: pause 2 for 2.7; at 1.751042473: pause 1 for 2.7; end at 8";
-    let scenario = parse(&format!("{cluster}; {steps}").replace("; ", "\n")).expect("it is valid");
+    let scenario = scenario(&format!("{cluster}; {steps}"));
     let history = Player { holds_token_early: true, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
     for (witness, companion) in [(3, 4), (4, 3)] {
         let left = Vec::from_iter(history.records[witness - 1].departures.iter().map(|(_, node)| *node));
