@@ -272,6 +272,39 @@ pub(crate) fn later_delivery_elsewhere(run: &Run<'_>, receiver: usize, gap: &Per
     last.map_or(Duration::ZERO, |at| at - gap.start)
 }
 
+/// By how much the `gap` of `receiver` may exceed its bound, because its ring has tried to admit a node with heavy loss
+/// and has given up the merged ring. A slow path can take longer than *F* to form a ring, so each rotation of that
+/// ring's token renews the promises. The last of them must expire before the members go on without that node.
+///
+/// Scenario: `lossy-node-tries-to-return`.
+pub(crate) fn abandoned_admission(run: &Run<'_>, receiver: usize, gap: &Period) -> Duration {
+    let views = run.view_at(receiver, gap.start).zip(run.view_at(receiver, gap.end + run.resolution()));
+    let Some((before, after)) = views else { return Duration::ZERO };
+    let outside = run.conditions.at(gap.start).running() - before.members;
+    let has_abandoned_a_ring = after.members == before.members && after.ring > before.ring + RING_STEP;
+    run.bounds(gap.end).failure * u32::from(has_abandoned_a_ring && has_heavy_loss(run, outside, before.members, gap))
+}
+
+/// Whether `node` may have left at `time` in place of the other side of a split. It was paused when the split ended, so
+/// that side has not heard it for *F*, and has rejected it. All nodes of that side must then stay.
+///
+/// Scenario: `pause-as-a-split-ends`.
+pub(crate) fn pauses_as_a_split_ends(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    let lead = run.with_lead(&(time..time));
+    let was_cut_off = |other: &usize| {
+        let is_cut = |state: &State| state.loss_between(node, *other) == 100;
+        let silences = run.conditions.spans(Duration::ZERO..time, |state| is_cut(state) || state.is_frozen(node));
+        silences.last().is_some_and(|silence| {
+            let ends_in_a_pause = |cut: &Period| cut.end < silence.end && cut.end >= lead.start;
+            length(silence) + AT_ONCE >= run.cluster.failure()
+                && run.conditions.spans(silence.clone(), is_cut).last().is_some_and(ends_in_a_pause)
+        })
+    };
+    let side: Nodes = run.cluster.all().without(node).iter().filter(was_cut_off).collect();
+    let stays = |other: usize| run.removals(other).iter().all(|at| !(lead.start..time + CHANGE).contains(at));
+    !side.is_empty() && side.iter().all(stays)
+}
+
 /// The nodes that corosync has kept in this `reference` run only while it gave them no service, in one of the three
 /// situations below. Evensong need not keep those nodes.
 pub(crate) fn kept_without_service(reference: &Run<'_>) -> Nodes {

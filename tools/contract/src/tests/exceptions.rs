@@ -191,3 +191,28 @@ fn nodes_without_quorum_may_stay_apart_only_while_the_ring_that_they_wait_for_is
     assert_eq!([14.9, 15.1].map(|merged| is_late(12.0, merged)), [false, true]);
     assert_eq!([18.8, 19.0].map(|merged| is_late(24.0, merged)), [false, true], "a gap may last 12.89 s");
 }
+
+/// *F* + 2 s is 10.03 s, and the gap begins at 10 s.
+#[test]
+fn a_ring_that_was_abandoned_for_a_lossy_node_may_add_one_failure_timeout() {
+    let stalled = |abandoned_rings: u64, until: f64| {
+        let start = Story::named("lossy-node-tries-to-return").ring(4.5, &[2], false);
+        let mut story = start.ring(4.6, &[1, 3], true).stall(10.0, until);
+        story.ring += 4 * abandoned_rings;
+        story.ring(until, &[1, 3], true).ring(34.0, &[1, 2, 3], true).violated()
+    };
+    assert_bound(BoundedGap, [28.0, 28.25], |until| stalled(1, until));
+    assert_bound(BoundedGap, [20.0, 20.25], |until| stalled(0, until));
+}
+
+#[test]
+fn a_node_that_pauses_as_a_split_ends_may_go_only_in_place_of_the_other_side() {
+    let loses = |start: Story, gone: &[usize], rest: &[usize]| {
+        let corosync = start.clone().ring(10.9, &[4, 5], false).ring(11.9, &[1, 2, 3], true);
+        start.ring(11.8, gone, false).ring(11.9, rest, true).beside(&corosync).contains(&NoNeedlessLoss)
+    };
+    let start = Story::named("pause-as-a-split-ends");
+    assert_eq!([loses(start.clone(), &[3], &[1, 2, 4, 5]), loses(start, &[3, 5], &[1, 2, 4])], [false, true]);
+    let earlier = Story::of("nodes 5; at 0: cut 4,5 - 1,2,3 for 10; at 5.8: pause 3 for 4; end at 20");
+    assert!(loses(earlier, &[3], &[1, 2, 4, 5]), "the pause has ended before the split");
+}
