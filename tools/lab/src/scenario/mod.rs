@@ -185,9 +185,16 @@ impl<'a> Playback<'a> {
         Ok(History { records, resolution: RESOLUTION, broken })
     }
 
+    /// Reports each time that the host holds up this thread. The daemons may have been held up too, which adds to every
+    /// time that the checks measure.
     fn wait_until(&mut self, time: Instant) {
         while let Some(left) = time.checked_duration_since(Instant::now()) {
-            std::thread::sleep(if self.starting.is_empty() { left } else { left.min(POLL) });
+            let (began, nap) = (Instant::now(), left.min(if self.starting.is_empty() { TOO_LATE } else { POLL }));
+            std::thread::sleep(nap);
+            let late = began.elapsed().saturating_sub(nap);
+            if late > TOO_LATE {
+                crate::note(&format!("the host has held up the lab for {late:?}, which may distort this run"));
+            }
             self.connect_clients();
         }
     }
