@@ -58,7 +58,15 @@ says() {
 
 # remembers NODE PATTERN: checks that `evensong history` has a matching entry, from 30 s before the fault onwards
 remembers() { says "$1" "history --since $((SECONDS - began + 30))s" "$2"; }
-is_healthy() { [ "$daemon" = corosync ] || eventually on "$1" 'evensong status' || complain "$1 is not healthy"; }
+
+# The injected faults follow each other so closely that status is right to call the membership unstable, with exit code
+# 3. It must report nothing else.
+is_healthy() {
+	local check='code=0; evensong status >/run/report || code=$?; cat /run/report
+		[ $code = 0 ] || { [ $code = 3 ] && grep -q "Membership is unstable" /run/report &&
+			fails grep "^ *!" <(grep -v "Membership is unstable" /run/report); }'
+	[ "$daemon" = corosync ] || eventually on "$1" "$check" || complain "$1 is not healthy"
+}
 
 # fault TITLE: starts a step, and records its start as the time of the fault. It injects nothing.
 fault() {
