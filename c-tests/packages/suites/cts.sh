@@ -36,11 +36,22 @@ limit=14400 with_power_switch on node4 "/usr/share/pacemaker/tests/cts-lab --nod
 # - pacemakerd finds no executable if it polls a child between the child's exit and the SIGCHLD.
 # - Pacemaker forgets a start that is still running when a further partition joins, and starts the resource again.
 #   SplitBrain provokes that with FencingFail, a dummy fence device whose start takes many seconds.
-# Three other complaints are known, and are not ignored, because they have not been seen on corosync:
+# Two other complaints are known, and are not ignored, because they have not been seen on corosync:
 # - "Connection to attrd closed" can follow when ComponentFail has killed the daemon. pacemaker-attrd probably exits
 #   before pacemaker-controld notices the daemon's end.
 # - "Local CIB ... differs" can occur on an overloaded host, for a node whose join Pacemaker has not finished.
-# - FileAudit can find a stale IPC directory of pacemaker-execd, after ComponentFail has ended its client.
 on node4 "fails grep -v -e 'pacemakerd.*Could not get executable for PID [0-9]*: No such file' \
-	-e 'stonith resource FencingFail might be active on 2 nodes' <(grep -E 'node4 (BadNews:|Audit .* FAILED)' /var/log/cts.log)
+	-e 'stonith resource FencingFail might be active on 2 nodes' -e 'Audit FileAudit FAILED' \
+	<(grep -E 'node4 (BadNews:|Audit .* FAILED)' /var/log/cts.log)
 	grep \"Overall Results.*'skipped': 0\" /var/log/cts.log"
+
+# FileAudit is judged by its findings, which are core files and stale IPC files. When ComponentFail kills one of
+# Pacemaker's daemons, nobody removes the directories that libqb has made for that daemon's connections. Their names
+# begin with the process id of the server. Every other finding is a fault.
+on node4 'grep -E "Warning: (Stale IPC file|.* core file)" /var/log/cts.log || :' >"$scratch/findings"
+cat "$scratch/findings"
+mapfile -t findings <"$scratch/findings"
+for finding in "${findings[@]}"; do
+	[[ $finding =~ Stale\ IPC\ file\ on\ (node[1-3]):\ d.*\ qb-([0-9]+)- ]]
+	on "${BASH_REMATCH[1]}" "journalctl _PID=${BASH_REMATCH[2]} | grep -m 1 ' pacemaker-[a-z]*\[${BASH_REMATCH[2]}\]: '"
+done
