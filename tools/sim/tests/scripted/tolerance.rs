@@ -132,12 +132,27 @@ fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_success
         let steps = "at 0: limit 2 to 25 packets/s\nend at 60";
         let scenario = parse(&format!("nodes 7\n{timeouts}\n{steps}")).expect("it is valid");
         let bound = scenario.cluster.failure() + Duration::from_secs(2);
-        for seed in 0..RUNS.into() {
-            let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
+        for run in 0..RUNS {
+            let history = Player::default().play(&scenario, Engine::Evensong, run);
             let sent = history.records[2].deliveries.iter().filter(|(_, sender)| *sender == 3).map(|(at, _)| *at);
             let times = Vec::from_iter([Duration::ZERO].into_iter().chain(sent).chain([scenario.end()]));
             let gap = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max();
-            assert!(gap.is_some_and(|gap| gap <= bound), "{timeouts:?}, seed {seed}: {gap:?}");
+            assert!(gap.is_some_and(|gap| gap <= bound), "{timeouts:?}, run {run}: {gap:?}");
         }
+    }
+}
+
+/// A stall of the whole ring can follow the wait, so this test counts only the time in which the ring delivers for other
+/// senders. A quarter of the token timeout would be 7.5 s.
+#[test]
+fn the_wait_behind_retransmissions_follows_a_shortened_failure_timeout() {
+    let scenario = parse("nodes 7\ntoken 30\nfailure_timeout 5\nat 0: limit 2 to 25 packets/s\nend at 60");
+    let scenario = scenario.expect("it is valid");
+    for seed in 0..RUNS.into() {
+        let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
+        let others = history.records[2].deliveries.split(|(_, sender)| *sender == 3);
+        let wait = |others: &[(Duration, usize)]| Some(others.last()?.0 - others.first()?.0);
+        let longest = others.filter_map(wait).max();
+        assert!(longest.is_some_and(|it| it < scenario.cluster.failure()), "seed {seed}: {longest:?}");
     }
 }
