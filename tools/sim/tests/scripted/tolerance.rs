@@ -142,8 +142,8 @@ fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_success
     }
 }
 
-/// A stall of the whole ring can follow the wait, so this test counts only the time in which the ring delivers for other
-/// senders. A quarter of the token timeout would be 7.5 s.
+/// A stall of the whole ring can follow the wait, so this test counts only the time in which the ring delivers for
+/// other senders. A quarter of the token timeout would be 7.5 s.
 #[test]
 fn the_wait_behind_retransmissions_follows_a_shortened_failure_timeout() {
     let scenario = parse("nodes 7\ntoken 30\nfailure_timeout 5\nat 0: limit 2 to 25 packets/s\nend at 60");
