@@ -46,8 +46,8 @@ on node4 "fails grep -v -e 'pacemakerd.*Could not get executable for PID [0-9]*:
 	grep \"Overall Results.*'skipped': 0\" /var/log/cts.log"
 
 # FileAudit is judged by its findings, which are core files and stale IPC files. When ComponentFail kills one of
-# Pacemaker's daemons, nobody removes the directories that libqb has made for that daemon's connections. Their names
-# begin with the process id of the server. Every other finding is a fault.
+# Pacemaker's daemons, nobody removes the directories that libqb has made for that daemon's connections, also on
+# corosync. Their names begin with the process id of the server. Every other finding is a fault.
 on node4 'grep -E "Warning: (Stale IPC file|.* core file)" /var/log/cts.log || :' >"$scratch/findings"
 cat "$scratch/findings"
 mapfile -t findings <"$scratch/findings"
