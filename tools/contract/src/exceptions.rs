@@ -274,7 +274,8 @@ pub(crate) fn later_delivery_elsewhere(run: &Run<'_>, receiver: usize, gap: &Per
 
 /// By how much the `gap` of `receiver` may exceed its bound, because its ring has tried to admit a node with heavy loss
 /// and has given up the merged ring. A slow path can take longer than *F* to form a ring, so each rotation of that
-/// ring's token renews the promises. The last of them must expire before the members go on without that node.
+/// ring's token renews the promises. The last of them must expire before the members go on without that node. That
+/// never excuses a gap beyond the contract's limit for heavy loss.
 ///
 /// Scenario: `lossy-node-tries-to-return`.
 pub(crate) fn abandoned_admission(run: &Run<'_>, receiver: usize, gap: &Period) -> Duration {
@@ -282,7 +283,9 @@ pub(crate) fn abandoned_admission(run: &Run<'_>, receiver: usize, gap: &Period) 
     let Some((before, after)) = views else { return Duration::ZERO };
     let outside = run.conditions.at(gap.start).running() - before.members;
     let has_abandoned_a_ring = after.members == before.members && after.ring > before.ring + RING_STEP;
-    run.bounds(gap.end).failure * u32::from(has_abandoned_a_ring && has_heavy_loss(run, outside, before.members, gap))
+    let bounds = run.bounds(gap.end);
+    let wait = bounds.failure.min(GAP_UNDER_HEAVY_LOSS.saturating_sub(bounds.gap(Cause::Silence)));
+    wait * u32::from(has_abandoned_a_ring && has_heavy_loss(run, outside, before.members, gap))
 }
 
 /// Whether `node` may have left at `time` in place of the other side of a split. It was paused when the split ended, so

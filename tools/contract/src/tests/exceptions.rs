@@ -216,3 +216,13 @@ fn a_node_that_pauses_as_a_split_ends_may_go_only_in_place_of_the_other_side() {
     let earlier = Story::of("nodes 5; at 0: cut 4,5 - 1,2,3 for 10; at 5.8: pause 3 for 4; end at 20");
     assert!(loses(earlier, &[3], &[1, 2, 4, 5]), "the pause has ended before the split");
 }
+
+#[test]
+fn an_abandoned_ring_excuses_no_gap_beyond_35_seconds() {
+    assert_bound(BoundedGap, [45.0, 45.25], |until| {
+        let start = Story::of("nodes 3; failure_timeout 20; at 0: lose 80% 2 > 1,3; at 4.4: kill 2 for 0.1; end at 60");
+        let mut story = start.ring(4.5, &[2], false).ring(4.6, &[1, 3], true).stall(10.0, until);
+        story.ring += 4;
+        story.ring(until, &[1, 3], true).violated()
+    });
+}
