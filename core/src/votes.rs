@@ -118,6 +118,11 @@ impl QuorumRule {
         self.quorate_members.as_ref().is_some_and(|ring| !ring.is_empty())
     }
 
+    /// Whether this node's clients have quorum in a ring without `node`.
+    pub(crate) fn has_quorum_without(&self, node: NodeId) -> bool {
+        self.quorate_members.as_ref().is_some_and(|ring| !ring.is_empty() && !ring.contains(&node))
+    }
+
     /// Whether a quorum provider tells this node's clients that it is not quorate.
     pub(crate) fn lacks_quorum(&self) -> bool {
         self.quorate_members.as_ref().is_some_and(Vec::is_empty)

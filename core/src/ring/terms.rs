@@ -20,6 +20,9 @@ const MARGIN_MIN: Span = Span::from_millis(100);
 /// The most by which a promise exceeds the failure timeout, so that a failure does not stop delivery for noticeably
 /// longer than with corosync.
 const GUARD_MAX: Span = Span::from_millis(250);
+/// What a lossy guest may cost the others in timeouts. The contract allows a gap of 35 s beside heavy loss, with which
+/// Proxmox HA still renews its lock, and 2 s of that are for the membership change.
+const GUEST_GAP: Span = Span::from_millis(33_000);
 
 /// The timeouts that the members have agreed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +66,13 @@ impl Terms {
     /// would form, and restart the count of rotations towards `fail_recv_const`.
     pub fn longest_lag(self) -> Span {
         self.stall_limit / 8 * 7
+    }
+
+    /// For how long a guest that misses requests may keep a merged ring from synchronizing. Each step of that ring
+    /// renews the promises, so the gap can last one failure timeout longer than this. The lower limit applies if the
+    /// operator has chosen a timeout that leaves no such time.
+    pub fn admission(self) -> Span {
+        (GUEST_GAP - self.timeout).max(self.timeout / 10)
     }
 
     /// The longest hold of an idle token: half of corosync's, which is a twelfth of the default failure timeout.
@@ -132,6 +142,13 @@ mod tests {
         let terms = Terms { timeout: Span::from_millis(7200), stall_limit: Span::from_millis(7200) };
         let holds = [0, 60, 500].map(|ms| terms.hold_beside(Span::from_millis(ms)));
         assert_eq!(holds, [300, 240, 200].map(Span::from_millis));
+    }
+
+    #[test]
+    fn a_guest_gets_what_the_failure_timeout_leaves_of_the_longest_gap() {
+        let terms = |ms| Terms { timeout: Span::from_millis(ms), stall_limit: Span::from_millis(ms) };
+        let times = [8000, 26_620, 30_000, 66_000].map(|ms| terms(ms).admission().as_millis());
+        assert_eq!(times, [25_000, 6380, 3000, 6600]);
     }
 
     /// A lease is shorter than its promise by the margin of 200 ms, and by 1 % for the difference of the clock rates.

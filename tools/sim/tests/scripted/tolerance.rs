@@ -156,3 +156,18 @@ fn the_wait_behind_retransmissions_follows_a_shortened_failure_timeout() {
         assert!(longest.is_some_and(|it| it < scenario.cluster.failure()), "seed {seed}: {longest:?}");
     }
 }
+
+/// The failure timeout is 27.8 s, about as with 16 nodes. Each step of a slow synchronization renews the promises, so
+/// its time adds to that timeout. Proxmox HA resets the healthy nodes after a gap of 50 s.
+#[test]
+fn a_lossy_node_that_joins_costs_the_others_no_gap_of_35_seconds() {
+    let steps = "at 0: lose 80% 2 > 1,3\nat 4.4: kill 2 for 0.1\nend at 80";
+    let scenario = parse(&format!("{THREE}\ntoken 12\n{steps}")).expect("it is valid");
+    for seed in 0..40 {
+        let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
+        let own = history.records[0].deliveries.iter().filter(|(_, sender)| *sender == 1).map(|(at, _)| *at);
+        let times = Vec::from_iter(own.chain([scenario.end()]));
+        let gap = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max();
+        assert!(gap.is_some_and(|gap| gap < Duration::from_secs(35)), "seed {seed}: {gap:?}");
+    }
+}

@@ -2,7 +2,7 @@
 //!
 //! The *stall budget* (see `budget`) limits the total of the stalls charged to one member. The *stall limit* bounds the
 //! length of a single stall. It is needed because no lease expires while the token still passes or all members answer
-//! status requests.
+//! status requests. A guest can be given up sooner, because the ring has quorum without it.
 
 use evensong_proto::ids::NodeId;
 
@@ -18,7 +18,7 @@ use crate::ring::membership::totem::state::{Demand, State};
 use crate::ring::mutation::Mutation;
 use crate::ring::notices;
 use crate::ring::terms::Terms;
-use crate::time::Span;
+use crate::time::{Instant, Span};
 use crate::wire::status::flag;
 
 /// Added to the stall limit. A stall is timed from the ring's last progress, but a failing member sends its last frame
@@ -79,6 +79,10 @@ impl Monitor {
                 .sum(),
         );
         let forming = if *scene.state == State::Settled { Span::ZERO } else { delays * FORMATION_DELAYS };
+        if let Some(guest) = self.overdue_guest(terms.admission(), waited - forming, scene) {
+            self.reject(guest, Cause::StallLimit(waited), now, scene.outputs);
+            return None;
+        }
         let limit = terms.stall_limit + self.leases.raised() + LIMIT_MARGIN + forming;
         if waited + (terms.stall_limit - terms.timeout) < limit {
             return None;
@@ -90,22 +94,11 @@ impl Monitor {
             [node] if is_stuck && self.leases.is_active(node) => Some(node),
             _ => None,
         };
-        // Whether at least half of the other active members, not counting `node`, report the stall too.
-        let is_shared = |node: &NodeId| {
-            let witnesses = || self.leases.active().filter(|(other, _)| other != node);
-            2 * witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count() >= witnesses().count().max(1)
-        };
-        let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
-        // If the other members have answered all requests, a single miss makes an outlier. So the culprit's missed
-        // requests must also explain a substantial part of the stall.
-        let is_faulty =
-            |node: &NodeId| self.leases.get(*node).is_some_and(|it| it.responses.waited(now) >= terms.timeout / 4);
-        let culprit =
-            self.leases.culprits(4, now).first().copied().filter(|it| is_chargeable && is_faulty(it)).or(stuck);
+        let culprit = self.culprit(terms.timeout, now).or(stuck);
         // The stall limit protects members. A node that is still joining gets only the failure timeout.
         let is_joining = |node: NodeId| self.leases.get(node).is_some_and(|it| self.is_joining(it));
         let culprit = culprit.filter(|node| waited >= limit || is_joining(*node));
-        if let Some(node) = culprit.filter(|node| is_shared(node) && self.can_spare(&[*node], scene)) {
+        if let Some(node) = culprit.filter(|node| self.may_blame(*node, scene)) {
             self.reject(node, Cause::StallLimit(waited), now, scene.outputs);
             return None;
         }
@@ -133,5 +126,28 @@ impl Monitor {
         let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
         guests.iter().for_each(|guest| self.reject(*guest, Cause::Omitted, now, scene.outputs));
         guests.is_empty().then_some(demand)
+    }
+
+    /// The guest whose missed requests have kept a merged ring from synchronizing for `limit` or longer.
+    /// This node's clients still have quorum in a ring without that guest, so giving it up takes nothing from them.
+    fn overdue_guest(&self, limit: Span, waited: Span, scene: &Scene<'_>) -> Option<NodeId> {
+        let is_overdue = waited >= limit && *scene.state != State::Settled;
+        let culprit = is_overdue.then(|| self.culprit(limit, scene.env.now))??;
+        (scene.rule.has_quorum_without(culprit) && self.may_blame(culprit, scene)).then_some(culprit)
+    }
+
+    /// The member that causes the current stall, which has lasted for `time` or longer. If the other members have
+    /// answered all requests, a single miss makes an outlier. So its misses must also explain a good part of that time.
+    fn culprit(&self, time: Span, now: Instant) -> Option<NodeId> {
+        let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
+        let explains = |node: &NodeId| self.leases.get(*node).is_some_and(|it| it.responses.waited(now) >= time / 4);
+        self.leases.culprits(4, now).first().copied().filter(|node| is_chargeable && explains(node))
+    }
+
+    /// Whether the members are a majority without `node`, and at least half of the others report the stall too.
+    fn may_blame(&self, node: NodeId, scene: &Scene<'_>) -> bool {
+        let witnesses = || self.leases.active().filter(|(other, _)| *other != node);
+        let stalled = witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count();
+        2 * stalled >= witnesses().count().max(1) && self.can_spare(&[node], scene)
     }
 }
