@@ -248,10 +248,10 @@ impl Host {
     }
 
     /// The links for the next batch. An `urgent` batch (a retransmitted token) takes every link whose address is known,
-    /// unless no link carries data at all.
+    /// unless all links are down. A token that passed where data cannot would then only delay the token timeout.
     pub fn route(&mut self, policy: Policy, urgent: bool) -> LinkSet {
         match self.chosen.len() {
-            1.. if urgent => self.addressed(),
+            1.. if urgent && self.is_reachable() => self.addressed(),
             count @ 2.. if policy == Policy::RoundRobin => {
                 self.turn = (self.turn + 1) % count;
                 LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link)).skip(self.turn as usize).take(1))
