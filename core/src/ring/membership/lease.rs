@@ -295,7 +295,7 @@ impl Leases {
     /// In a large ring, this node polls all members only in rounds that are `slack` apart. In between, it polls only a
     /// few members that have missed requests. If the rounds are more than `STALL` apart, a round is delayed until the
     /// ring has `stalled`, so that the status frames of that round report the stall.
-    pub fn ask(&mut self, all: bool, stalled: bool, peers: &Peers, now: Instant) -> Vec<NodeId> {
+    pub fn ask(&mut self, all: bool, stalled: bool, progress: Instant, peers: &Peers, now: Instant) -> Vec<NodeId> {
         let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
         let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);
         let is_due = |member: &Member| match member.stalled_at.filter(|at| now.since(*at) < REST_MAX) {
@@ -303,7 +303,7 @@ impl Leases {
             None => now.since(member.responses.answered()) >= rest,
         };
         let has_room = |node: NodeId, member: &Member| {
-            !peers[node].contact.is_busy(now) && !peers[node].contact.is_backing_off(member.lease_until, now)
+            !peers[node].contact.is_busy(now) && !peers[node].contact.is_backing_off(progress, member.lease_until, now)
         };
         self.round = if is_round { Some(now) } else { self.round };
         let mut asked: Vec<_> = self

@@ -309,7 +309,7 @@ impl Membership {
         // stall here.
         let usual = self.monitor.leases.slack() * if self.state == State::Settled { 1 } else { 2 };
         let stalled = self.monitor.stalls.is_stalled(call.env.now - usual);
-        let asked = self.monitor.leases.ask(all, stalled, &self.peers, call.env.now);
+        let asked = self.monitor.leases.ask(all, stalled, self.monitor.stalls.progress(), &self.peers, call.env.now);
         asked.into_iter().for_each(|node| self.request_status(node, call));
     }
 }

@@ -20,8 +20,8 @@ const JITTER: Span = Span::from_millis(50);
 const BACKOFF_TICKS: u64 = 4;
 /// The least number of requests in a failure timeout. That is about the rate at which corosync retransmits a token.
 const REQUESTS_MIN: u64 = 10;
-/// On a path that limits its packet rate, an answer lasts for up to this many backoffs before the next request.
-const LIMITED_BACKOFFS: u64 = 3;
+/// In a stall, an answer lasts for up to this many backoffs before the next request.
+const ANSWER_BACKOFFS: u64 = 8;
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,9 +107,10 @@ impl Contact {
     }
 
     /// Whether the next request to a member can wait, although the last one may have been answered. This node relies on
-    /// the member's promise until `lease_end`.
-    pub fn is_backing_off(&self, lease_end: Instant, now: Instant) -> bool {
-        self.has_just_sent(now) || self.has_lasting_answer(lease_end, now)
+    /// the member's promise until `lease_end`, and the ring's last progress was at `progress`. An answer from before
+    /// that does not count, because only requests can show which member causes the new stall.
+    pub fn is_backing_off(&self, progress: Instant, lease_end: Instant, now: Instant) -> bool {
+        self.has_just_sent(now) || self.answered > progress && self.has_lasting_answer(lease_end, now)
     }
 
     /// Whether any status has left within the spacing. A reply renews the promises as well as a request does, so it
@@ -118,11 +119,12 @@ impl Contact {
         self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
     }
 
-    /// Whether the path limits its packet rate, and the last request has an answer that still lasts. Promises get
+    /// Whether the last request has an answer that still lasts. A path that loses requests may limit its packet rate,
+    /// and the requests of all members would then take the room that the ring needs to end its stall. Promises get
     /// shorter in a stall, and half of each must be left for repeating a lost request.
     fn has_lasting_answer(&self, lease_end: Instant, now: Instant) -> bool {
-        let lasts = (self.backoff * LIMITED_BACKOFFS).min(lease_end.since(self.answered) / 2);
-        now < self.limited && self.unanswered == 0 && now.since(self.answered) < lasts
+        let lasts = (self.backoff * ANSWER_BACKOFFS).min(lease_end.since(self.answered) / 2);
+        self.unanswered == 0 && now.since(self.answered) < lasts
     }
 
     /// Sets the longest backoff, because the path limits its packet rate.
@@ -267,6 +269,17 @@ mod tests {
             [799, 800].map(|later| contact.is_busy(at(ms + later)))
         });
         assert_eq!(waits, [[true, false], [false, false]]);
+    }
+
+    #[test]
+    fn on_a_lossy_path_an_answer_lasts_for_half_of_its_promise_but_not_into_the_next_stall() {
+        let (at, timeout) = (|ms| Instant(0) + Span::from_millis(ms), Span::from_millis(8000));
+        let (mut contact, terms) = (Contact::default(), Some(Terms { timeout, stall_limit: timeout }));
+        [800, 1000].into_iter().for_each(|ms| contact.on_request(terms, at(ms)));
+        contact.on_reply(at(1000), terms, at(1000));
+        contact.answered = at(1000);
+        let waits = |progress, now| contact.is_backing_off(at(progress), at(3000), at(now));
+        assert_eq!([waits(0, 1999), waits(0, 2000), waits(1100, 1999)], [true, false, false]);
     }
 
     #[test]
