@@ -440,8 +440,9 @@ impl Monitor {
     fn record(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Record {
         let (now, Some(member)) = (scene.env.now, self.leases.get(node)) else { return Record::default() };
         let earliest_since = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
-        // The members last heard a silent node up to one polling interval apart. Once one of them has followed its
-        // accuser, the others must follow too, or a further conflict could part them.
+        // A member that has answered rests for up to two ticks and is asked at the next, so the members last heard a
+        // silent node up to three ticks apart. Once one of them has followed its accuser, the others must follow too,
+        // or a further conflict could part them.
         let patience =
             terms.lease() / 2 - if self.has_follower(node, terms, now) { terms.ticks(3) } else { Span::ZERO };
         Record {
