@@ -248,7 +248,7 @@ impl Host {
     }
 
     /// The links for the next batch. An `urgent` batch (a retransmitted token) takes every link whose address is known,
-    /// unless all links are down. A token that passed where data cannot would then only delay the token timeout.
+    /// if any link is up. Otherwise it follows the data, because passing where data cannot would delay the timeout.
     pub fn route(&mut self, policy: Policy, urgent: bool) -> LinkSet {
         match self.chosen.len() {
             1.. if urgent && self.is_reachable() => self.addressed(),

@@ -302,8 +302,10 @@ impl Leases {
             Some(_) => now.since(member.responses.asked()) >= REST_MAX,
             None => now.since(member.responses.answered()) >= rest,
         };
+        // Only misses end the renewals for a faulty member, so the requests must resume before its term is over.
         let has_room = |node: NodeId, member: &Member| {
-            !peers[node].contact.is_busy(now) && !peers[node].contact.is_backing_off(progress, member.lease_until, now)
+            let (contact, deadline) = (peers[node].contact, member.lease_until.min(member.term));
+            !contact.is_busy(now) && !contact.is_backing_off(progress, deadline, now)
         };
         self.round = if is_round { Some(now) } else { self.round };
         let mut asked: Vec<_> = self

@@ -106,11 +106,11 @@ impl Contact {
         }
     }
 
-    /// Whether the next request to a member can wait, although the last one may have been answered. This node relies on
-    /// the member's promise until `lease_end`, and the ring's last progress was at `progress`. An answer from before
-    /// that does not count, because only requests can show which member causes the new stall.
-    pub fn is_backing_off(&self, progress: Instant, lease_end: Instant, now: Instant) -> bool {
-        self.has_just_sent(now) || self.answered > progress && self.has_lasting_answer(lease_end, now)
+    /// Whether the next request to a member can wait, although the last one may have been answered. A promise between
+    /// the two nodes ends at `deadline`. An answer from before the ring's last `progress` does not count, because only
+    /// requests can show which member causes the new stall.
+    pub fn is_backing_off(&self, progress: Instant, deadline: Instant, now: Instant) -> bool {
+        self.has_just_sent(now) || self.answered > progress && self.has_lasting_answer(deadline, now)
     }
 
     /// Whether any status has left within the spacing. A reply renews the promises as well as a request does, so it
@@ -122,8 +122,8 @@ impl Contact {
     /// Whether the last request has an answer that still lasts. A path that loses requests may limit its packet rate,
     /// and the requests of all members would then take the room that the ring needs to end its stall. Promises get
     /// shorter in a stall, and half of each must be left for repeating a lost request.
-    fn has_lasting_answer(&self, lease_end: Instant, now: Instant) -> bool {
-        let lasts = (self.backoff * ANSWER_BACKOFFS).min(lease_end.since(self.answered) / 2);
+    fn has_lasting_answer(&self, deadline: Instant, now: Instant) -> bool {
+        let lasts = (self.backoff * ANSWER_BACKOFFS).min(deadline.since(self.answered) / 2);
         self.unanswered == 0 && now.since(self.answered) < lasts
     }
 
