@@ -4,7 +4,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::bounds::{Bounds, Cause};
+use crate::bounds::{Bounds, Cause, AT_ONCE};
 use crate::cluster::Cluster;
 use crate::conditions::{Conditions, Faults};
 use crate::history::{History, Record, View, PROBE_INTERVAL};
@@ -206,9 +206,11 @@ impl<'a> Run<'a> {
                     view.members.contains(node) && self.view_before(node, view).is_some_and(lacks_witness)
                 };
                 let next = self.view_after(witness, *at).filter(|view| !is_own_return(view));
-                let last_seen = record.deliveries.iter().rfind(|(time, from)| *from == node && time < at);
-                let has_same_daemon =
-                    self.conditions.daemon_end_time(node, last_seen.map_or(Duration::ZERO, |it| it.0)) > *at;
+                // The membership change itself can deliver messages of a daemon that has long ended.
+                let delivered = record.deliveries.iter().rfind(|(time, from)| *from == node && *time + AT_ONCE < *at);
+                let joined = record.views.iter().rfind(|view| view.at < *at && view.members.contains(node));
+                let last_seen = delivered.map(|it| it.0).max(joined.map(|view| view.at)).unwrap_or_default();
+                let has_same_daemon = self.conditions.daemon_end_time(node, last_seen) > *at;
                 if has_same_daemon && next.is_some_and(|view| view.quorate) {
                     removals.push(*at);
                 }
