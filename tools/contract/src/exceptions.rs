@@ -23,6 +23,10 @@ const SBD_MARGIN: Duration = Duration::from_secs(1);
 const HEAVY_LOSS: u8 = 30;
 /// No gap beside heavy loss may be longer. With this one, Proxmox HA still renews its lock in time.
 const GAP_UNDER_HEAVY_LOSS: Duration = Duration::from_secs(35);
+/// While the token is late, two nodes need a request and a reply per second to keep the bound of a gap.
+const STATUSES_PER_SECOND: f64 = 2.0;
+/// With a short failure timeout, they need six attempts in that time, so that a few losses remove no node.
+const STATUSES_PER_TIMEOUT: f64 = 12.0;
 /// Each ring's sequence number exceeds that of its predecessor by this much.
 const RING_STEP: u64 = 4;
 
@@ -106,6 +110,14 @@ pub(crate) fn void_promises_end(run: &Run<'_>, ring: &View, loser: usize) -> Dur
         (has_booted || is_overridden).then(|| split + run.bounds(ring.at).expiry())
     });
     ends.max().unwrap_or_default()
+}
+
+/// Whether a ring may have this `loss` of quorum although candidates were waiting. After an override, a candidate may
+/// raise the threshold again, so its promise cannot keep the ring quorate. It must be admitted at once instead.
+///
+/// Scenario: `candidate-after-an-override`.
+pub(crate) fn follows_an_override(run: &Run<'_>, loss: &Period) -> bool {
+    run.overrides().any(|(at, _)| at < loss.start) && length(loss) <= run.bounds(loss.start).at_once()
 }
 
 /// For how long a node that has also lost the arbiter may keep its quorum beside the other side: `sync_timeout`, for
@@ -249,13 +261,15 @@ pub(crate) fn stalled_host_wait(run: &Run<'_>, ring: &View, node: usize, period:
 
 /// By how much `loser` may change later than `winner` if the link between them loses packets at random. Each side
 /// counts the timeout from its own last token, and no protocol can tell a node whether its last one has arrived.
-/// corosync's sides can differ by a whole token timeout, but do so less often, because it retransmits less. In all,
-/// the sides must stay within the margin that fencing by watchdog needs.
+/// corosync's sides can differ by a whole token timeout, but do so less often, because it retransmits less. With a
+/// quorum device, the sides must stay within the margin that fencing by watchdog needs. With `two_node`, no side loses
+/// quorum, so nothing relies on that margin. The loser then gets its own timeout, and one more for a merge that fails.
 ///
 /// Scenario: `two-nodes-lose-most-packets`.
 pub(crate) fn last_token_lead(run: &Run<'_>, winner: usize, loser: usize, overlap: &Period) -> Duration {
     let lead = run.with_lead(&(overlap.start..overlap.start));
-    (SBD_MARGIN - AT_ONCE) * u32::from(has_heavy_loss(run, Nodes::one(winner), Nodes::one(loser), &lead))
+    let margin = if run.cluster.quorum.two_node { 2 * run.cluster.failure() } else { SBD_MARGIN };
+    margin.saturating_sub(AT_ONCE) * u32::from(has_heavy_loss(run, Nodes::one(winner), Nodes::one(loser), &lead))
 }
 
 /// By how much the `gap` of `receiver` may exceed its bound under random loss. A frame of the lossy node can reach only
@@ -275,7 +289,8 @@ pub(crate) fn later_delivery_elsewhere(run: &Run<'_>, receiver: usize, gap: &Per
 /// By how much the `gap` of `receiver` may exceed its bound, because its ring has tried to admit a node with heavy loss
 /// and has given up the merged ring. A slow path can take longer than *F* to form a ring, so each rotation of that
 /// ring's token renews the promises. The last of them must expire before the members go on without that node. That
-/// never excuses a gap beyond the contract's limit for heavy loss.
+/// excuses no gap beyond the contract's limit for heavy loss. If the operator has chosen a timeout that leaves no time
+/// within this limit, the attempt gets a tenth of that timeout.
 ///
 /// Scenario: `lossy-node-tries-to-return`.
 pub(crate) fn abandoned_admission(run: &Run<'_>, receiver: usize, gap: &Period) -> Duration {
@@ -284,48 +299,65 @@ pub(crate) fn abandoned_admission(run: &Run<'_>, receiver: usize, gap: &Period) 
     let outside = run.conditions.at(gap.start).running() - before.members;
     let has_abandoned_a_ring = after.members == before.members && after.ring > before.ring + RING_STEP;
     let bounds = run.bounds(gap.end);
-    let wait = bounds.failure.min(GAP_UNDER_HEAVY_LOSS.saturating_sub(bounds.gap(Cause::Silence)));
+    let wait =
+        GAP_UNDER_HEAVY_LOSS.saturating_sub(bounds.gap(Cause::Silence)).clamp(bounds.failure / 10, bounds.failure);
     wait * u32::from(has_abandoned_a_ring && has_heavy_loss(run, outside, before.members, gap))
 }
 
-/// Whether `node` may have left at `time` in place of the other side of a split. It was paused when the split ended, so
-/// that side has not heard it for *F*, and has rejected it. All nodes of that side must then stay.
-///
-/// Scenario: `pause-as-a-split-ends`.
-pub(crate) fn pauses_as_a_split_ends(run: &Run<'_>, node: usize, time: Duration) -> bool {
-    let lead = run.with_lead(&(time..time));
-    let was_cut_off = |other: &usize| {
-        let is_cut = |state: &State| state.loss_between(node, *other) == 100;
-        let silences = run.conditions.spans(Duration::ZERO..time, |state| is_cut(state) || state.is_frozen(node));
-        silences.last().is_some_and(|silence| {
-            let ends_in_a_pause = |cut: &Period| cut.end < silence.end && cut.end >= lead.start;
-            length(silence) + AT_ONCE >= run.cluster.failure()
-                && run.conditions.spans(silence.clone(), is_cut).last().is_some_and(ends_in_a_pause)
-        })
-    };
-    let side: Nodes = run.cluster.all().without(node).iter().filter(was_cut_off).collect();
-    let stays = |other: usize| run.removals(other).iter().all(|at| !(lead.start..time + CHANGE).contains(at));
-    !side.is_empty() && side.iter().all(stays)
+/// What a split may cost if it ends during the membership change that it has caused, and a node is paused then.
+pub(crate) struct Disagreement {
+    /// The nodes that may be removed.
+    pub(crate) removable: Nodes,
+    /// The nodes that may lose quorum, or see each other leave.
+    pub(crate) affected: Nodes,
+    /// When all nodes must be quorate in one ring again.
+    pub(crate) end: Duration,
 }
 
-/// The nodes that corosync has kept in this `reference` run only while it gave them no service, in one of the three
+/// Finds such a split at `time`. The paused node has been silent for *F* for one side but not for the other, and cannot
+/// tell them its own choice, so they can choose differently. A side that has quorum without the paused node must be
+/// left alone. If some node has reached both sides, no side is certain to win, as on corosync, and only that node is
+/// safe from removal. Nothing is excused unless all nodes are together within the bound of a gap after the pause.
+///
+/// Scenarios: `pause-as-a-split-ends`, `pause-as-a-partial-split-ends`.
+pub(crate) fn disagreement(run: &Run<'_>, time: Duration) -> Option<Disagreement> {
+    let (all, failure) = (run.cluster.all(), run.cluster.failure());
+    all.pairs().find_map(|(paused, other)| {
+        let is_cut = |state: &State| state.loss_between(paused, other) == 100;
+        let silences = run.conditions.spans(run.whole(), |state| is_cut(state) || state.is_frozen(paused));
+        let silence = silences.into_iter().rfind(|it| it.start + failure <= it.end.min(time) + AT_ONCE)?;
+        let cut = run.conditions.spans(silence.clone(), is_cut).pop()?;
+        let end = silence.end + run.bounds(silence.end).gap(Cause::Silence);
+        let is_back = |node: usize| run.view_at(node, end).is_some_and(|view| view.quorate && view.members == all);
+        let applies = cut.end < silence.end && length(&cut) <= failure + CHANGE && time < end;
+        (applies && all.iter().all(is_back)).then(|| {
+            let state = run.conditions.at(cut.start);
+            let side = |node: usize| all.iter().filter(|it| state.loss_between(node, *it) < 100).collect::<Nodes>();
+            let parties: Nodes = all.iter().filter(|node| side(*node) != all).collect();
+            let wins = |node: usize| node != paused && state.has_quorum(side(node).without(paused), false);
+            let affected: Nodes = all.iter().filter(|node| parties != all || !wins(*node)).collect();
+            Disagreement { removable: affected & parties, affected, end }
+        })
+    })
+}
+
+/// The nodes that corosync has kept in this `reference` run only while it gave them no service, in one of the four
 /// situations below. Evensong need not keep those nodes.
 pub(crate) fn kept_without_service(reference: &Run<'_>) -> Nodes {
-    let situations = [is_slow_and_lossy, is_undecided_end, is_starved];
+    let situations = [is_lossy, is_undecided_end, is_starved, is_too_far];
     reference.cluster.all().iter().filter(|node| situations.iter().any(|applies| applies(reference, *node))).collect()
 }
 
-/// Whether corosync exceeds the bound of a gap while `node` has a path that is both slow and lossy. Each repair then
-/// takes several long rotations. Corosync forms the same ring again and again, and a node that delivers nothing for so
-/// long is reset all the same. The bounded gap takes precedence.
+/// Whether corosync exceeds the bound of a gap while `node` has a path with heavy loss. It does so if that path is also
+/// slow, or has no knet link that could go down. Corosync then forms the same ring again and again, and a node that
+/// delivers nothing for so long is reset all the same. The bounded gap takes precedence.
 ///
 /// Scenario: `distant-node-loses-packets`.
-fn is_slow_and_lossy(reference: &Run<'_>, node: usize) -> bool {
+fn is_lossy(reference: &Run<'_>, node: usize) -> bool {
     let gap = reference.longest_gap();
-    let bounds = reference.bounds(gap.end);
-    bounds.rotation > AT_ONCE
-        && has_heavy_loss(reference, Nodes::one(node), reference.cluster.all(), &gap)
-        && length(&gap) > bounds.gap(Cause::Silence)
+    has_heavy_loss(reference, Nodes::one(node), reference.cluster.all(), &gap)
+        && reference.causes(&gap).explanations().iter().any(|blamed| blamed.contains(node))
+        && length(&gap) > reference.bounds(gap.end).gap(Cause::Silence)
 }
 
 /// Whether corosync stalls `node` for more than *F* + 2 s, during which one of its links is cut for *F* and there is a
@@ -347,29 +379,47 @@ fn is_undecided_end(reference: &Run<'_>, node: usize) -> bool {
     })
 }
 
-/// Whether the packet rate of `node` is so limited that corosync stalls it for longer than the token timeout. The
-/// members must exchange status frames while the token is that late, and such a path has no room for them.
+/// Whether corosync stalls `node` for longer than a membership change, because the clients overload its port. The
+/// members must exchange status frames while the token is late, and those leave even less room for the messages.
 ///
-/// Scenario: `packet-rate-is-too-low`.
+/// Scenarios: `packet-rate-is-too-low`, `clients-fill-a-limited-port`.
 fn is_starved(reference: &Run<'_>, node: usize) -> bool {
-    let is_limited = |state: &State| matches!(state.limit(node), Some(Limit::Packets(_)));
-    let limited = |stall: &Period| reference.conditions.spans(stall.clone(), is_limited);
-    reference.stalls(node).iter().flat_map(limited).any(|stall| length(&stall) > reference.cluster.token_timeout())
+    let overloaded = |stall: &Period| reference.conditions.spans(stall.clone(), |state| is_overloaded(state, node));
+    reference.stalls(node).iter().flat_map(overloaded).any(|stall| length(&stall) > CHANGE)
 }
 
-/// By how much a `gap` may exceed its bound while a node's port passes fewer packets than the clients send messages. A
-/// repair or a step of that node's return then passes now and then, and restarts the failure timeout. The contract's
-/// limit for heavy loss holds instead, unless the ordinary bound is longer.
+/// Whether corosync stalls `node` for longer than a membership change, because a round trip takes a third of *F*. A
+/// lease counts from a request, and must outlast two round trips and a rotation. With knet, such a link is down.
+///
+/// Scenario: `round-trip-takes-a-third-of-the-timeout`.
+fn is_too_far(reference: &Run<'_>, node: usize) -> bool {
+    let longest = reference.cluster.failure() / 3;
+    let is_far = |state: &State| {
+        reference.cluster.all().iter().any(|other| state.delay(node, other) + state.delay(other, node) > longest)
+    };
+    let is_suspect = |stall: &Period| reference.causes(stall).explanations().iter().any(|it| it.contains(node));
+    let stalls = reference.stalls(node).into_iter().filter(is_suspect);
+    stalls.flat_map(|stall| reference.conditions.spans(stall, is_far)).any(|stall| length(&stall) > CHANGE)
+}
+
+/// By how much a `gap` may exceed its bound while the clients overload a node's port. A repair or a step of that node's
+/// return then passes now and then, and restarts the failure timeout. The contract's limit for heavy loss holds
+/// instead, unless the ordinary bound is longer.
 ///
 /// Scenario: `packet-rate-is-too-low`.
 pub(crate) fn repairs_behind_a_limit(run: &Run<'_>, gap: &Period) -> Duration {
-    let is_too_low = |limit: Limit| match limit {
-        Limit::Packets(rate) => PROBE_INTERVAL * rate < Duration::from_secs(run.cluster.nodes as u64),
-        Limit::Kilobits(_) => false,
-    };
-    let state = run.conditions.at(gap.start);
-    let applies = run.cluster.all().iter().filter_map(|node| state.limit(node)).any(is_too_low);
+    let applies = run.cluster.all().iter().any(|node| is_overloaded(run.conditions.at(gap.start), node));
     GAP_UNDER_HEAVY_LOSS.saturating_sub(run.bounds(gap.end).gap(Cause::Silence)) * u32::from(applies)
+}
+
+/// Whether the port of `node` passes fewer packets than a late ring sends to it without any retransmission: the
+/// clients' messages, and the pings, pongs and statuses of each other node.
+fn is_overloaded(state: &State, node: usize) -> bool {
+    let Some(Limit::Packets(rate)) = state.limit(node) else { return false };
+    let (nodes, ping_interval) = (state.cluster().nodes as f64, state.cluster().ping_timeout() / 2);
+    let statuses = STATUSES_PER_SECOND.max(STATUSES_PER_TIMEOUT / state.cluster().failure().as_secs_f64());
+    let from_each_node = 2.0 / ping_interval.as_secs_f64() + statuses;
+    f64::from(rate) < nodes / PROBE_INTERVAL.as_secs_f64() + (nodes - 1.0) * from_each_node
 }
 
 /// Whether a path between one of `these` nodes and one of `those` has heavy random loss at some time in `period`.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::bounds::{Cause, AT_ONCE};
 use crate::exceptions::{
-    either_end, fault_count, is_removed_again, keeps_a_flapping_node, pauses_as_a_split_ends, promises_end,
+    disagreement, either_end, fault_count, is_removed_again, keeps_a_flapping_node, promises_end,
     repairs_behind_a_limit, resume_grace_end, stalls_before_the_timeout, step_down_time, yields_to_a_silent_node,
 };
 use crate::history::{History, View, PROBE_INTERVAL};
@@ -192,7 +192,7 @@ fn removed(run: &Run<'_>, node: usize) -> Measure {
         has_used_up_budget(run, node, time)
             || is_due_to_short_timeout(run, node, time)
             || yields_to_a_silent_node(run, node, time)
-            || pauses_as_a_split_ends(run, node, time)
+            || disagreement(run, time).is_some_and(|it| it.removable.contains(node))
     };
     let times = run.removals(node);
     // If a split leaves no side with quorum, nobody is fenced, but the engine has not kept the node either.
@@ -242,7 +242,7 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
             || has_used_up_budget(run, node, time)
             || waits_for_a_restart(run, node, time)
             || resumes_outside(run, node, time)
-            || pauses_as_a_split_ends(run, node, time)
+            || disagreement(run, time).is_some_and(|it| it.affected.contains(node))
     })
 }
 
@@ -280,7 +280,9 @@ fn absence_allowance(run: &Run<'_>, node: usize, period: &Period) -> Duration {
     } else {
         bounds.back()
     };
-    length(period).min(wait + promises_end(run, ring, period.start).saturating_sub(period.start) + extra_timeout(run))
+    let usual = wait + promises_end(run, ring, period.start).saturating_sub(period.start) + extra_timeout(run);
+    let disagreement = disagreement(run, period.start).filter(|it| it.affected.contains(node));
+    length(period).min(usual.max(disagreement.map_or(Duration::ZERO, |it| it.end - period.start)))
 }
 
 fn time_out(run: &Run<'_>, node: usize) -> Measure {

@@ -7,7 +7,9 @@
 use std::time::Duration;
 
 use super::budget::has_used_up_budget;
-use crate::exceptions::{arbiter_wait, is_removed_again, lossy_companion_wait, promises_end, stalled_host_wait};
+use crate::exceptions::{
+    arbiter_wait, follows_an_override, is_removed_again, lossy_companion_wait, promises_end, stalled_host_wait,
+};
 use crate::history::View;
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
@@ -43,7 +45,8 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
         let is_avoidable = !newcomers.is_empty()
             && newcomers.iter().all(is_waiting)
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
-            && promises_end(run, newcomers, loss.start) <= loss.start;
+            && promises_end(run, newcomers, loss.start) <= loss.start
+            && !follows_an_override(run, &loss);
         is_avoidable.then(|| {
             format!("node {node} loses quorum at {}, although nodes {newcomers} were reachable", seconds(loss.start))
         })

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::exceptions::{either_end, is_interrupted_ring, parting_keeps_quorum};
+use crate::exceptions::{disagreement, either_end, is_interrupted_ring, parting_keeps_quorum};
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Run};
 use crate::state::{Path, State};
@@ -19,6 +19,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
         let (at, node) = departures.find(|(at, node)| {
             are_on_one_side(run, witness, *node, *at)
                 && !is_interrupted_ring(run, witness, *node, *at)
+                && disagreement(run, *at).is_none_or(|it| !it.affected.contains(*node))
                 && !parting_keeps_quorum(run, Nodes::from_iter([witness, *node]), *at)
         })?;
         Some(format!("node {witness} sees node {node} leave at {}, although both are in one partition", seconds(*at)))

@@ -112,13 +112,31 @@ fn a_node_may_wait_for_a_companion_with_a_lossy_path() {
     assert_bound(Return, [19.9, 20.1], |at| split.clone().ring(at, &[1, 2, 3, 4, 5], true).violated());
 }
 
+/// *F* is 6.6 s.
 #[test]
-fn the_ends_of_a_lossy_link_may_change_a_second_apart() {
-    let changed = |at| {
-        let story = Story::of("nodes 2; two_node; at 0: lose 95% 1 - 2; end at 20");
-        story.ring(6.7, &[1], true).ring(at, &[2], true)
-    };
-    assert_bound(OneQuorateSide, [7.6, 7.8], |at| changed(at).beside(&changed(6.7)));
+fn the_ends_of_a_lossy_link_may_change_two_timeouts_apart_with_two_node_and_one_second_with_a_device() {
+    for (quorum, stays_quorate, bound) in [("two_node", true, 19.9), ("device sync_timeout 10", false, 7.7)] {
+        let changed = |at| {
+            let story = Story::of(&format!("nodes 2; {quorum}; at 0: lose 95% 1 - 2; end at 30"));
+            story.ring(6.7, &[1], true).ring(at, &[2], stays_quorate)
+        };
+        assert_bound(OneQuorateSide, [bound - 0.1, bound + 0.1], |at| changed(at).beside(&changed(6.7)));
+    }
+}
+
+#[test]
+fn after_an_override_a_ring_may_lose_quorum_for_a_moment_although_a_candidate_waits() {
+    let start = Story::named("candidate-after-an-override").ring(0.1, &[1, 3], true).ring(2.0, &[1], false);
+    let start = start.ring(17.0, &[1], true).ring(19.0, &[3], false).ring(19.2, &[1, 3], true).ring(32.1, &[2], false);
+    assert_bound(Return, [40.3, 40.5], |at| start.clone().ring(39.9, &[3], false).ring(at, &[2, 3], true).violated());
+}
+
+#[test]
+fn a_late_message_of_a_crashed_daemon_does_not_make_its_departure_a_removal() {
+    let start = Story::of("nodes 3; at 0: hang 3 for 3; at 1.6: kill 2 for 0.1; end at 20");
+    let story = start.clone().stall(0.0, 3.0).ring(1.7, &[2], false).ring(3.01, &[1, 3], true);
+    let corosync = start.ring(1.7, &[2], false).ring(3.1, &[1, 2, 3], true);
+    assert_eq!(story.ring(3.1, &[1, 2, 3], true).beside(&corosync), []);
 }
 
 /// *F* + 2 s is 10.03 s. Node 2 delivers for 4 s longer than node 1.
@@ -160,23 +178,32 @@ fn a_single_cut_link_excuses_nothing_however_long_corosync_stalls() {
     assert!(removal.beside(&start.stall(0.0, 30.0)).contains(&NoNeedlessLoss));
 }
 
-/// The clients of three nodes send 12 messages per second.
+/// Each of three nodes gets 20.4 packets per second.
 #[test]
-fn a_gap_may_last_35_seconds_only_if_the_packet_rate_is_below_that_of_the_messages() {
+fn a_gap_may_last_35_seconds_only_if_a_port_is_overloaded() {
     let gap = |seconds| Story::named("packet-rate-is-too-low").stall(0.0, seconds);
     assert_bound(BoundedGap, [35.0, 35.25], |seconds| gap(seconds).beside(&gap(5.0)));
-    let gap = |seconds| Story::of("nodes 3; at 0: limit 3 to 12 packets/s; end at 60").stall(0.0, seconds);
+    let gap = |seconds| Story::of("nodes 3; at 0: limit 3 to 21 packets/s; end at 60").stall(0.0, seconds);
     assert_bound(BoundedGap, [10.0, 10.25], |seconds| gap(seconds).violated());
 }
 
-/// The token timeout is 3.65 s.
 #[test]
-fn a_node_may_go_if_its_packet_rate_stalls_corosync_for_a_token_timeout() {
+fn a_node_may_go_if_its_overloaded_port_stalls_corosync_too() {
     let start = Story::named("packet-rate-is-too-low");
     let without = |node, rest: &[usize]| start.clone().ring(20.0, &[node], false).ring(20.1, rest, true);
     let loses = |story: Story, gap| story.beside(&start.clone().stall(0.0, gap)).contains(&NoNeedlessLoss);
-    assert_eq!([3.5, 3.75].map(|gap| loses(without(3, &[1, 2]), gap)), [true, false]);
+    assert_eq!([2.0, 2.25].map(|gap| loses(without(3, &[1, 2]), gap)), [true, false]);
     assert!(loses(without(2, &[1, 3]), 3.75), "a node without a limit must stay");
+}
+
+/// The clients of seven nodes send 28 messages per second, and six nodes add 7.7 pings and pongs, and 12 statuses.
+#[test]
+fn a_port_with_room_for_messages_pings_and_statuses_is_not_overloaded() {
+    assert_bound(NoNeedlessLoss, [47.0, 48.0], |rate| {
+        let start = Story::of(&format!("nodes 7; at 0: limit 7 to {rate} packets/s; end at 21"));
+        let removal = start.clone().ring(20.0, &[7], false).ring(20.1, &[1, 2, 3, 4, 5, 6], true);
+        removal.beside(&start.stall(0.0, 8.0))
+    });
 }
 
 #[test]
@@ -205,24 +232,63 @@ fn a_ring_that_was_abandoned_for_a_lossy_node_may_add_one_failure_timeout() {
     assert_bound(BoundedGap, [20.0, 20.25], |until| stalled(0, until));
 }
 
+/// *F* + 2 s is 12.89 s, and the pause ends at 11.8 s.
 #[test]
-fn a_node_that_pauses_as_a_split_ends_may_go_only_in_place_of_the_other_side() {
-    let loses = |start: Story, gone: &[usize], rest: &[usize]| {
+fn a_node_that_pauses_as_a_split_ends_may_go_only_if_it_is_soon_back() {
+    let loses = |schedule: &str, back: f64| {
+        let start = Story::of(&format!("nodes 5; at 0: cut 4,5 - 1,2,3 for {schedule}; end at 30"));
         let corosync = start.clone().ring(10.9, &[4, 5], false).ring(11.9, &[1, 2, 3], true);
-        start.ring(11.8, gone, false).ring(11.9, rest, true).beside(&corosync).contains(&NoNeedlessLoss)
+        let story = start.ring(11.8, &[3], false).ring(11.9, &[1, 2, 4, 5], true).ring(back, &[1, 2, 3, 4, 5], true);
+        story.beside(&corosync).contains(&NoNeedlessLoss)
     };
-    let start = Story::named("pause-as-a-split-ends");
-    assert_eq!([loses(start.clone(), &[3], &[1, 2, 4, 5]), loses(start, &[3, 5], &[1, 2, 4])], [false, true]);
-    let earlier = Story::of("nodes 5; at 0: cut 4,5 - 1,2,3 for 10; at 5.8: pause 3 for 4; end at 20");
-    assert!(loses(earlier, &[3], &[1, 2, 4, 5]), "the pause has ended before the split");
+    assert_eq!([24.6, 24.8].map(|back| loses("10; at 7.8: pause 3 for 4", back)), [false, true]);
+    assert!(loses("10; at 5.8: pause 3 for 4", 14.0), "the pause has ended before the split");
+    assert!(loses("13; at 10: pause 3 for 4", 14.5), "the split has outlasted its membership change");
 }
 
 #[test]
-fn an_abandoned_ring_excuses_no_gap_beyond_35_seconds() {
-    assert_bound(BoundedGap, [45.0, 45.25], |until| {
-        let start = Story::of("nodes 3; failure_timeout 20; at 0: lose 80% 2 > 1,3; at 4.4: kill 2 for 0.1; end at 60");
-        let mut story = start.ring(4.5, &[2], false).ring(4.6, &[1, 3], true).stall(10.0, until);
-        story.ring += 4;
-        story.ring(until, &[1, 3], true).violated()
-    });
+fn a_pause_as_a_split_ends_excuses_nothing_on_a_side_that_has_quorum_without_it() {
+    let start = Story::of("nodes 5; at 0: cut 5 - * for 10; at 7.8: pause 3 for 4; end at 30");
+    let corosync = start.clone().ring(10.9, &[5], false).ring(11.9, &[1, 2, 3, 4], true);
+    let loses = |gone, rest: &[usize]| {
+        let story = start.clone().ring(10.9, &[5], false).ring(11.8, &[gone], false).ring(11.9, rest, true);
+        story.ring(13.0, &[1, 2, 3, 4, 5], true).beside(&corosync).contains(&NoNeedlessLoss)
+    };
+    assert_eq!([loses(3, &[1, 2, 4]), loses(2, &[1, 3, 4])], [false, true]);
+}
+
+#[test]
+fn a_pause_as_a_partial_split_ends_removes_no_node_that_has_reached_both_sides() {
+    let (start, all) = (Story::named("pause-as-a-partial-split-ends"), [1, 2, 3, 4, 5, 6, 7]);
+    let loses = |gone: &[usize], rest: &[usize]| {
+        let story = start.clone().ring(4.4, &[1, 5], false).ring(4.9, gone, false).ring(5.0, rest, true);
+        let corosync = start.clone().ring(4.4, &[1, 5], false).ring(5.0, &[2, 3, 4, 6, 7], true);
+        story.ring(7.0, &all, true).beside(&corosync.ring(7.0, &all, true)).contains(&NoNeedlessLoss)
+    };
+    assert_eq!([loses(&[3], &[2, 4, 6, 7]), loses(&[2], &[3, 4, 6, 7])], [false, true]);
+}
+
+/// The gap begins at 10 s.
+#[test]
+fn an_abandoned_ring_excuses_a_gap_of_35_seconds_or_a_tenth_more_than_a_long_timeout() {
+    for (failure, bound) in [(20, 35.0), (40, 46.0)] {
+        assert_bound(BoundedGap, [10.0 + bound, 10.25 + bound], |until| {
+            let steps = "at 0: lose 80% 2 > 1,3; at 4.4: kill 2 for 0.1; end at 60";
+            let start = Story::of(&format!("nodes 3; failure_timeout {failure}; {steps}"));
+            let mut story = start.ring(4.5, &[2], false).ring(4.6, &[1, 3], true).stall(10.0, until);
+            story.ring += 4;
+            story.ring(until, &[1, 3], true).violated()
+        });
+    }
+}
+
+/// A third of *F* is 2.68 s.
+#[test]
+fn a_node_may_go_if_its_round_trip_takes_a_third_of_the_failure_timeout() {
+    let loses = |delay: f64, node, rest: &[usize]| {
+        let start = Story::of(&format!("nodes 3; transport udpu; at 0: delay {delay} 1 > 2,3; end at 40"));
+        let removal = start.clone().ring(20.0, &[node], false).ring(20.1, rest, true);
+        removal.beside(&start.stall(0.0, 3.0)).contains(&NoNeedlessLoss)
+    };
+    assert_eq!([loses(2.65, 1, &[2, 3]), loses(2.7, 1, &[2, 3]), loses(2.7, 2, &[1, 3])], [true, false, true]);
 }
