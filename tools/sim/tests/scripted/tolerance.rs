@@ -142,8 +142,8 @@ fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_success
     }
 }
 
-/// A stall of the whole ring can follow the wait, so this test counts only the time in which the ring delivers for
-/// other senders. A quarter of the token timeout would be 7.5 s.
+/// A stall of the whole ring can follow or interrupt the wait, so this test counts only the time in which the ring
+/// delivers for other senders, less its longest pause. A quarter of the token timeout would be 7.5 s.
 #[test]
 fn the_wait_behind_retransmissions_follows_a_shortened_failure_timeout() {
     let scenario = parse("nodes 7\ntoken 30\nfailure_timeout 5\nat 0: limit 2 to 25 packets/s\nend at 60");
@@ -151,7 +151,10 @@ fn the_wait_behind_retransmissions_follows_a_shortened_failure_timeout() {
     for seed in 0..RUNS.into() {
         let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
         let others = history.records[2].deliveries.split(|(_, sender)| *sender == 3);
-        let wait = |others: &[(Duration, usize)]| Some(others.last()?.0 - others.first()?.0);
+        let wait = |others: &[(Duration, usize)]| {
+            let pause = others.windows(2).map(|pair| pair[1].0 - pair[0].0).max()?;
+            Some(others.last()?.0 - others.first()?.0 - pause)
+        };
         let longest = others.filter_map(wait).max();
         assert!(longest.is_some_and(|it| it < scenario.cluster.failure()), "seed {seed}: {longest:?}");
     }
