@@ -179,7 +179,7 @@ fn a_lossy_node_that_joins_costs_the_others_no_gap_of_35_seconds() {
 /// timeout.
 #[test]
 fn the_requests_of_all_members_leave_room_on_a_limited_port() {
-    for (cluster, rate) in [("nodes 7", 35), ("nodes 5\ntoken 1\ntoken_coefficient 0", 80)] {
+    for (cluster, rate) in [(THREE, 15), ("nodes 7", 35), ("nodes 5\ntoken 1\ntoken_coefficient 0", 80)] {
         let scenario = parse(&format!("{cluster}\nat 0: limit 2 to {rate} packets/s\nend at 60")).expect("it is valid");
         for seed in 0..RUNS.into() {
             let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
