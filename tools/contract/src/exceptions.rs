@@ -210,6 +210,21 @@ pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
     length(stall) < bounds.failure && outages.iter().any(|outage| length(stall) <= length(outage) + bounds.at_once())
 }
 
+/// Whether a stall is the price of a quick return. Its outage follows another one within a token timeout, in which
+/// corosync's link may not come up. Corosync then has no member to lose again, whereas a node that is back within 3 s
+/// causes one more gap.
+///
+/// Scenario: `outage-follows-a-quick-return`.
+pub(crate) fn follows_a_quick_return(run: &Run<'_>, stall: &Period) -> bool {
+    let is_cut = |state: &State| run.cluster.all().pairs().any(|(one, other)| state.loss_between(one, other) == 100);
+    let outages = run.conditions.spans(Duration::ZERO..stall.end, is_cut);
+    let [.., earlier, last] = &outages[..] else { return false };
+    length(earlier) >= run.cluster.failure()
+        && earlier.end <= stall.start
+        && last.start < earlier.end + run.cluster.token_timeout()
+        && length(stall) <= run.bounds(stall.end).gap(Cause::Silence)
+}
+
 /// By how much the service may fall short of corosync's under random loss. The retransmissions that give full
 /// service beside moderate loss also let a few tokens pass under heavy loss, and some of those restart the failure
 /// timeout. If a node is then removed, the stalls before may total one more timeout.

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use crate::bounds::{Cause, AT_ONCE};
 use crate::exceptions::{
-    disagreement, either_end, fault_count, is_removed_again, keeps_a_flapping_node, promises_end,
-    repairs_behind_a_limit, resume_grace_end, stalls_before_the_timeout, step_down_time, yields_to_a_silent_node,
+    disagreement, either_end, fault_count, follows_a_quick_return, is_removed_again, keeps_a_flapping_node,
+    promises_end, repairs_behind_a_limit, resume_grace_end, stalls_before_the_timeout, step_down_time,
+    yields_to_a_silent_node,
 };
 use crate::history::{History, View, PROBE_INTERVAL};
 use crate::nodes::Nodes;
@@ -148,7 +149,8 @@ fn service(run: &Run<'_>) -> Measure {
     let worst = |blamed: Nodes| (run.cluster.all() - blamed).iter().map(|node| run.stalls(node)).max_by_key(total);
     let explanations = run.conditions.faults(run.whole()).single().unwrap_or_default();
     let stalls = explanations.into_iter().filter_map(worst).min_by_key(total).unwrap_or_default();
-    let allowances = stalls.iter().map(|stall| match keeps_a_flapping_node(run, stall) {
+    let is_excused = |stall: &Period| keeps_a_flapping_node(run, stall) || follows_a_quick_return(run, stall);
+    let allowances = stalls.iter().map(|stall| match is_excused(stall) {
         true => length(stall),
         false => PROBE_INTERVAL + extra_timeout(run) + step_down_time(run, stall),
     });

@@ -292,3 +292,13 @@ fn a_node_may_go_if_its_round_trip_takes_a_third_of_the_failure_timeout() {
     };
     assert_eq!([loses(2.65, 1, &[2, 3]), loses(2.7, 1, &[2, 3]), loses(2.7, 2, &[1, 3])], [true, false, true]);
 }
+
+/// The token timeout is 30 s, and the first outage ends at 68 s.
+#[test]
+fn an_outage_may_cost_more_service_than_on_corosync_only_if_it_soon_follows_a_return() {
+    assert_bound(BoundedGap, [97.0, 99.0], |second| {
+        let steps = format!("at 0: cut 1 - 2 for 68; at {second}: cut 1 - 2 for 68; end at 300");
+        let corosync = Story::of(&format!("nodes 2; two_node; token 30; {steps}")).stall(0.0, 66.0);
+        corosync.clone().stall(second, second + 66.0).beside(&corosync)
+    });
+}
