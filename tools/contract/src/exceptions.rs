@@ -205,8 +205,7 @@ pub(crate) fn yields_to_a_silent_node(run: &Run<'_>, node: usize, time: Duration
 ///
 /// Scenario: `flapping-node-stays`.
 pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
-    let is_cut = |state: &State| run.cluster.all().pairs().any(|(one, other)| state.loss_between(one, other) == 100);
-    let (bounds, outages) = (run.bounds(stall.end), run.conditions.spans(stall.clone(), is_cut));
+    let (bounds, outages) = (run.bounds(stall.end), outages(run, stall.clone()));
     length(stall) < bounds.failure && outages.iter().any(|outage| length(stall) <= length(outage) + bounds.at_once())
 }
 
@@ -216,8 +215,7 @@ pub(crate) fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
 ///
 /// Scenario: `outage-follows-a-quick-return`.
 pub(crate) fn follows_a_quick_return(run: &Run<'_>, stall: &Period) -> bool {
-    let is_cut = |state: &State| run.cluster.all().pairs().any(|(one, other)| state.loss_between(one, other) == 100);
-    let outages = run.conditions.spans(Duration::ZERO..stall.end, is_cut);
+    let outages = outages(run, Duration::ZERO..stall.end);
     let [.., earlier, last] = &outages[..] else { return false };
     length(earlier) >= run.cluster.failure()
         && earlier.end <= stall.start
@@ -435,6 +433,12 @@ fn is_overloaded(state: &State, node: usize) -> bool {
     let statuses = STATUSES_PER_SECOND.max(STATUSES_PER_TIMEOUT / state.cluster().failure().as_secs_f64());
     let from_each_node = 2.0 / ping_interval.as_secs_f64() + statuses;
     f64::from(rate) < nodes / PROBE_INTERVAL.as_secs_f64() + (nodes - 1.0) * from_each_node
+}
+
+/// The parts of `period` in which some pair of nodes has no path.
+fn outages(run: &Run<'_>, period: Period) -> Vec<Period> {
+    let is_cut = |state: &State| run.cluster.all().pairs().any(|(one, other)| state.loss_between(one, other) == 100);
+    run.conditions.spans(period, is_cut)
 }
 
 /// Whether a path between one of `these` nodes and one of `those` has heavy random loss at some time in `period`.
