@@ -285,18 +285,26 @@ pub(crate) fn last_token_lead(run: &Run<'_>, winner: usize, loser: usize, overla
     margin.saturating_sub(AT_ONCE) * u32::from(has_heavy_loss(run, Nodes::one(winner), Nodes::one(loser), &lead))
 }
 
-/// By how much the `gap` of `receiver` may exceed its bound under random loss. A frame of the lossy node can reach only
-/// some of the others, which then deliver and count the failure timeout from there. They cannot tell that from a slow
-/// path on which a frame is being repaired, and must not remove a node for that.
+/// By how much the `gap` of `receiver` may exceed its bound, because a node with heavy loss gets through at times.
+/// Its frame can reach only some of the others, which then deliver and count the failure timeout from there. Its answer
+/// earns it a promise, which must expire before the ring goes on without it. The others cannot tell either from a slow
+/// path, and must not remove a node for that. On corosync, each token that passes restarts the token timeout, so a
+/// removal gets that much more time, as far as the contract's limit for heavy loss leaves room.
 ///
-/// Scenario: `token-passes-under-heavy-loss`.
-pub(crate) fn later_delivery_elsewhere(run: &Run<'_>, receiver: usize, gap: &Period) -> Duration {
-    let timeout = gap.start..gap.start + run.bounds(gap.end).failure;
-    let has_loss = has_heavy_loss(run, run.cluster.all(), run.cluster.all(), &timeout);
-    let others = run.cluster.all().without(receiver) - run.causes(&timeout).explanations()[0];
-    let deliveries = others.iter().flat_map(|node| &run.record(node).deliveries).map(|(at, _)| *at);
-    let last = deliveries.filter(|at| has_loss && timeout.contains(at)).max();
-    last.map_or(Duration::ZERO, |at| at - gap.start)
+/// Scenarios: `token-passes-under-heavy-loss`, `lossy-node-answers-until-its-removal`.
+pub(crate) fn last_contact_under_loss(run: &Run<'_>, receiver: usize, gap: &Period) -> Duration {
+    let (all, bounds) = (run.cluster.all(), run.bounds(gap.end));
+    let timeout = gap.start..gap.start + bounds.failure;
+    if !has_heavy_loss(run, all, all, &timeout) {
+        return Duration::ZERO;
+    }
+    let blamed = run.causes(&timeout).explanations()[0];
+    let deliveries = (all.without(receiver) - blamed).iter().flat_map(|node| &run.record(node).deliveries);
+    let last = deliveries.map(|(at, _)| *at).filter(|at| timeout.contains(at)).max().unwrap_or(gap.start);
+    let room = GAP_UNDER_HEAVY_LOSS.saturating_sub(bounds.gap(Cause::Silence));
+    let mut departures = run.record(receiver).departures.iter();
+    let has_removal = departures.any(|(at, _)| (timeout.end..=gap.end + run.resolution()).contains(at));
+    last - gap.start + run.cluster.token_timeout().min(room) * u32::from(has_removal)
 }
 
 /// By how much the `gap` of `receiver` may exceed its bound, because its ring has tried to admit a node with heavy loss

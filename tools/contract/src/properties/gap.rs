@@ -8,7 +8,7 @@
 //! own.
 
 use crate::bounds::Cause;
-use crate::exceptions::{abandoned_admission, fault_count, later_delivery_elsewhere, repairs_behind_a_limit};
+use crate::exceptions::{abandoned_admission, fault_count, last_contact_under_loss, repairs_behind_a_limit};
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
 use crate::scenario::{Action, Step};
@@ -66,7 +66,7 @@ fn check_gaps(run: &Run<'_>) -> Option<String> {
     let is_too_long = |gap: &Gap| {
         let allowed = gap.allowed(run);
         gap.period.end > allowed.end
-            && gap.period.end > allowed.end + later_delivery_elsewhere(run, gap.receiver, &gap.period)
+            && gap.period.end > allowed.end + last_contact_under_loss(run, gap.receiver, &gap.period)
             && gap.period.end > allowed.end + repairs_behind_a_limit(run, &gap.period)
             && gap.period.end > allowed.end + abandoned_admission(run, gap.receiver, &gap.period)
             && fault_count(run, &allowed) == 1

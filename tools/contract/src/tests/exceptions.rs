@@ -139,7 +139,7 @@ fn a_late_message_of_a_crashed_daemon_does_not_make_its_departure_a_removal() {
     assert_eq!(story.ring(3.1, &[1, 2, 3], true).beside(&corosync), []);
 }
 
-/// *F* + 2 s is 10.03 s. Node 2 delivers for 4 s longer than node 1.
+/// *F* + 2 s is 10.03 s, and the token timeout 3.65 s. Node 2 delivers for 4 s longer than node 1.
 #[test]
 fn under_random_loss_a_gap_counts_from_the_last_delivery_of_any_healthy_node() {
     let stalled = |fault: &str, until: f64| {
@@ -147,8 +147,20 @@ fn under_random_loss_a_gap_counts_from_the_last_delivery_of_any_healthy_node() {
         story.history.records[0].deliveries.retain(|(at, _)| *at >= time(until));
         story.ring(until - 0.1, &[3], false).ring(until, &[1, 2], true).violated()
     };
-    assert_bound(BoundedGap, [14.0, 14.25], |until| stalled("lose 90%", until));
+    assert_bound(BoundedGap, [17.5, 17.75], |until| stalled("lose 90%", until));
     assert_bound(BoundedGap, [10.0, 10.25], |until| stalled("cut", until));
+}
+
+/// *F* + 2 s is 10.03 s with a token timeout of 3.65 s, and 29.83 s with one of 12.65 s.
+#[test]
+fn the_removal_of_a_lossy_node_may_take_one_more_token_timeout_within_35_seconds() {
+    let stalled = |token: u32, until: f64| {
+        Story::of(&format!("nodes 3; token {token}; at 0: lose 60% 3 - *; end at 60")).stall(0.0, until)
+    };
+    let removed = |token, until| stalled(token, until).ring(until - 0.1, &[3], false).ring(until, &[1, 2], true);
+    assert_bound(BoundedGap, [13.5, 13.75], |until| removed(3, until).violated());
+    assert_bound(BoundedGap, [35.0, 35.25], |until| removed(12, until).violated());
+    assert_bound(BoundedGap, [10.0, 10.25], |until| stalled(3, until).violated());
 }
 
 /// Twenty rotations take 30 s, so the bound of a gap is 40.03 s.
