@@ -288,9 +288,9 @@ impl Leases {
             > time + if member.responses.is_missing() { Span::ZERO } else { self.slack() }
     }
 
-    /// Returns the members to send a status request to, and records the requests. Members that have exited or left are
-    /// never polled. Unless `all` is set, two kinds of members are polled less often than a short tick would allow: one
-    /// that has just answered, and a hung daemon, which must read every request when it resumes.
+    /// Returns the members to send a status request to. Members that have exited or left are never polled. Unless `all`
+    /// is set, two kinds of members are polled less often than a short tick would allow: one that has just answered,
+    /// and a hung daemon, which must read every request when it resumes.
     ///
     /// In a large ring, this node polls all members only in rounds that are `slack` apart. In between, it polls only a
     /// few members that have missed requests. If the rounds are more than `STALL` apart, a round is delayed until the
@@ -309,7 +309,7 @@ impl Leases {
         };
         self.round = if is_round { Some(now) } else { self.round };
         let mut asked: Vec<_> = self
-            .all_mut()
+            .all()
             .filter(|(node, member)| !member.has_exited() && (all || is_due(member) && has_room(*node, member)))
             .collect();
         if !is_round {
@@ -317,11 +317,7 @@ impl Leases {
             asked.sort_by_key(|(_, member)| (!member.responses.is_missing(), member.responses.asked()));
             asked.truncate(FOLLOW_UPS);
         }
-        let record = |(node, member): (NodeId, &mut Member)| {
-            member.responses.on_request(now);
-            node
-        };
-        asked.into_iter().map(record).collect()
+        asked.into_iter().map(|(node, _)| node).collect()
     }
 
     /// Makes a promise of full length, counted from `at`, to an active member.

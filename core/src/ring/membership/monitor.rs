@@ -195,14 +195,6 @@ impl Monitor {
         }
     }
 
-    /// Records a status request to `node` that admission has sent. In a stall it counts as evidence, because on a path
-    /// with a backoff such requests leave no room for the monitor's own.
-    pub fn on_other_request(&mut self, node: NodeId, now: Instant) {
-        if let Some(member) = self.leases.get_mut(node).filter(|_| self.stalls.is_stalled(now)) {
-            member.responses.on_request(now);
-        }
-    }
-
     /// Returns `Some` if members were rejected since the last call. The result is `Some(true)` if the other members
     /// must be notified at once.
     pub fn take_rejections(&mut self) -> Option<bool> {

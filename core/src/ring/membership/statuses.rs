@@ -229,13 +229,17 @@ impl Membership {
         self.monitor.leases.terms.or(env.own_terms())
     }
 
-    /// Asks a node for its status.
+    /// Asks a node for its status. Every request to a member is evidence for the monitor, whatever its purpose, because
+    /// all requests share the spacing of the path.
     pub(super) fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
         let terms = self.exchange_terms(call.env);
         let is_current = self.peers[to].contact.is_current(terms, call.env.now);
         let peer = self.peers.entry(to);
         peer.contact.on_request(terms, call.env.now);
         peer.candidacy.on_request();
+        if let Some(member) = self.monitor.leases.get_mut(to) {
+            member.responses.on_request(call.env.now);
+        }
         self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
     }
 

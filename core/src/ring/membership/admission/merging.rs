@@ -323,7 +323,6 @@ impl Membership {
         for member in self.members.clone().into_iter().filter(|member| *member != env.me) {
             if candidates.iter().any(|node| !self.peers[*node].candidacy.hears_all(&[member], now)) {
                 self.request_status(member, call);
-                self.monitor.on_other_request(member, now);
             }
         }
         self.admit(true, env)
