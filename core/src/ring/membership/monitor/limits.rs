@@ -18,7 +18,7 @@ use crate::ring::membership::totem::state::{Demand, State};
 use crate::ring::mutation::Mutation;
 use crate::ring::notices;
 use crate::ring::terms::Terms;
-use crate::time::{Instant, Span};
+use crate::time::Span;
 use crate::wire::status::flag;
 
 /// Added to the stall limit. A stall is timed from the ring's last progress, but a failing member sends its last frame
@@ -79,29 +79,12 @@ impl Monitor {
                 .sum(),
         );
         let forming = if *scene.state == State::Settled { Span::ZERO } else { delays * FORMATION_DELAYS };
-        if let Some(guest) = self.overdue_guest(terms.admission(), waited - forming, scene) {
-            self.reject(guest, Cause::StallLimit(waited), now, scene.outputs);
-            return None;
-        }
-        let limit = terms.stall_limit + self.leases.raised() + LIMIT_MARGIN + forming;
-        if waited + (terms.stall_limit - terms.timeout) < limit {
-            return None;
-        }
-        // If synchronization produces no more frames and only one member's barrier message is missing, that member is
-        // blamed.
-        let is_stuck = *scene.state == State::Synchronizing && now.since(self.newest.seen) >= terms.stall_limit;
-        let stuck = match self.sync.missing[..] {
-            [node] if is_stuck && self.leases.is_active(node) => Some(node),
-            _ => None,
-        };
-        let culprit = self.culprit(terms.timeout, now).or(stuck);
-        // The stall limit protects members. A node that is still joining gets only the failure timeout.
-        let is_joining = |node: NodeId| self.leases.get(node).is_some_and(|it| self.is_joining(it));
-        let culprit = culprit.filter(|node| waited >= limit || is_joining(*node));
-        if let Some(node) = culprit.filter(|node| self.may_blame(*node, scene)) {
+        let is_overdue = |node: &NodeId| waited >= self.patience(*node, terms, scene) + forming;
+        if let Some(node) = self.culprit(terms, scene).filter(|node| is_overdue(node) && self.may_blame(*node, scene)) {
             self.reject(node, Cause::StallLimit(waited), now, scene.outputs);
             return None;
         }
+        let limit = terms.stall_limit + self.leases.raised() + LIMIT_MARGIN + forming;
         let has_token = now.since(self.leases.visit()) < terms.stall_limit;
         let demand = match scene.state {
             _ if waited < limit => return None,
@@ -128,20 +111,34 @@ impl Monitor {
         guests.is_empty().then_some(demand)
     }
 
-    /// The guest whose missed requests have kept a merged ring from synchronizing for `limit` or longer.
-    /// This node's clients still have quorum in a ring without that guest, so giving it up takes nothing from them.
-    fn overdue_guest(&self, limit: Span, waited: Span, scene: &Scene<'_>) -> Option<NodeId> {
-        let is_overdue = waited >= limit && *scene.state != State::Settled;
-        let culprit = is_overdue.then(|| self.culprit(limit, scene.env.now))??;
-        (scene.rule.has_quorum_without(culprit) && self.may_blame(culprit, scene)).then_some(culprit)
+    /// For how long `node` may stall the ring. The stall limit protects members, so a node that is still joining gets
+    /// only the failure timeout. While a merged ring forms, this node's clients may still have quorum in a ring without
+    /// that node. Giving it up then takes nothing from them, and may come sooner.
+    fn patience(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Span {
+        let is_joining = self.leases.get(node).is_some_and(|it| self.is_joining(it));
+        let full = if is_joining { terms.timeout } else { terms.stall_limit } + self.leases.raised() + LIMIT_MARGIN;
+        match *scene.state != State::Settled && scene.rule.has_quorum_without(node) {
+            true => full.min(terms.admission()),
+            false => full,
+        }
     }
 
-    /// The member that causes the current stall, which has lasted for `time` or longer. If the other members have
-    /// answered all requests, a single miss makes an outlier. So its misses must also explain a good part of that time.
-    fn culprit(&self, time: Span, now: Instant) -> Option<NodeId> {
+    /// The member that causes the current stall. If the other members have answered all requests, a single miss makes
+    /// an outlier, so its misses must also explain a good part of the wait. If synchronization produces no more frames
+    /// and only one member's barrier message is missing, that member is blamed instead.
+    fn culprit(&self, terms: Terms, scene: &Scene<'_>) -> Option<NodeId> {
+        let now = scene.env.now;
         let is_chargeable = self.stalls.current().is_some_and(|stall| stall.is_chargeable());
-        let explains = |node: &NodeId| self.leases.get(*node).is_some_and(|it| it.responses.waited(now) >= time / 4);
-        self.leases.culprits(4, now).first().copied().filter(|node| is_chargeable && explains(node))
+        let explains = |node: &NodeId| {
+            let wait = self.patience(*node, terms, scene).min(terms.timeout);
+            self.leases.get(*node).is_some_and(|it| it.responses.waited(now) >= wait / 4)
+        };
+        let is_stuck = *scene.state == State::Synchronizing && now.since(self.newest.seen) >= terms.stall_limit;
+        let stuck = match self.sync.missing[..] {
+            [node] if is_stuck && self.leases.is_active(node) => Some(node),
+            _ => None,
+        };
+        self.leases.culprits(4, now).first().copied().filter(|node| is_chargeable && explains(node)).or(stuck)
     }
 
     /// Whether the members are a majority without `node`, and at least half of the others report the stall too.
