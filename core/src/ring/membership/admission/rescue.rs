@@ -89,6 +89,19 @@ impl Membership {
         !has_claim && !rivals.is_empty() && self.rule.could_be_quorate(&union(&rivals, &Vec::from_iter(allies)))
     }
 
+    /// Whether promises to the lost members still hold back a join for the rescue: this node's own, or that of a member
+    /// whose status says that it takes part. The guests' time to agree begins only afterwards. Once this node's lease
+    /// has ended, the wait saves no quorum, and its clients need a working ring instead.
+    pub(super) fn rescue_awaits_promises(&self, &Env { me, now, .. }: &Env) -> bool {
+        let leases = &self.monitor.leases;
+        let takes_part = |node: NodeId| leases.get(node).is_some_and(|it| it.flags & flag::READY != 0);
+        let mut members = self.round.awaited(me).filter(|node| leases.is_active(*node));
+        self.state == State::Gather
+            && leases.has_rejected()
+            && (self.round.permitted().is_none() || members.any(takes_part))
+            && leases.expiry(me, &self.rule).is_some_and(|expiry| expiry > now)
+    }
+
     /// Tries a rescue with the candidates that there are, when a reprieve or another wait for the next ring ends.
     pub(in crate::ring) fn rescue_after_wait(&mut self, env: &Env) -> Option<Demand> {
         let is_open = self.state == State::Gather && self.admission.merge.is_none() && !self.admission.has_failed;
