@@ -276,6 +276,8 @@ impl Membership {
     pub(in crate::ring) fn abort_merge(&mut self, env: &Env) {
         let Some(Merge { members, began, .. }) = self.admission.merge.take() else { return };
         self.admission.has_failed = true;
+        // A member that has followed the merge drops the commit token of another ring until it gets this node's join.
+        self.round.forget_joins();
         let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
         for node in Vec::from_iter(members.into_iter().filter(|node| !self.shares_ring(*node))) {
             let peer = self.peers.entry(node);

@@ -105,6 +105,11 @@ impl Round {
         self.permitted
     }
 
+    /// Earlier joins of other nodes no longer count as agreement.
+    pub fn forget_joins(&mut self) {
+        self.others.clear();
+    }
+
     /// Records the lists of another node.
     pub fn count(&mut self, node: NodeId, lists: Lists) {
         if self.others.len() < NODES_MAX || self.others.contains_key(&node) {
