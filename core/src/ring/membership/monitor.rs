@@ -23,6 +23,7 @@ use super::contact::peers::Peers;
 use super::contact::stall::{StallClock, STALL};
 use super::contact::verdict::{self, Evidence, Record};
 use super::lease::{Leases, Member};
+use super::totem::round::Round;
 use super::totem::state::{Demand, State};
 use crate::config::MAX_MESSAGES;
 use crate::output::LogLevel;
@@ -73,6 +74,7 @@ pub struct Scene<'a> {
     pub rule: &'a QuorumRule,
     pub peers: &'a mut Peers,
     pub state: &'a State,
+    pub round: &'a Round,
     /// The sequence number of the ring's newest frame, and that frame's sender.
     pub high: (Seq, NodeId),
     /// The members of the installed ring; `None` if this node is itself a guest in a merge.

@@ -200,9 +200,9 @@ impl Membership {
 
     /// Applies the rules of the [`super::Monitor`].
     pub(super) fn check_members(&mut self, call: &mut Call<'_>) -> Option<Demand> {
-        let Membership { rule, peers, state, members, .. } = self;
-        let hosts = (!self.admission.is_guest).then_some(&members[..]);
-        let mut scene = Scene { env: call.env, outputs: call.outputs, rule, peers, state, high: call.high, hosts };
+        let Membership { rule, peers, state, round, members, .. } = self;
+        let (hosts, high) = ((!self.admission.is_guest).then_some(&members[..]), call.high);
+        let mut scene = Scene { env: call.env, outputs: call.outputs, rule, peers, state, round, high, hosts };
         let (poll, demand) = self.monitor.check(&mut scene);
         let news = self.handle_rejections(call);
         if poll != Poll::None && news.is_none() {

@@ -98,6 +98,8 @@ impl Monitor {
             State::Gather if self.anyone_says(flag::WAITING, scene) || self.reports().next().is_some() => return None,
             // Give the other members time to reject a node first.
             State::Gather if waited < limit + LIMIT_MARGIN => return None,
+            // The gather can be much younger than the stall, and its members need their own time to agree.
+            State::Gather if scene.round.is_younger_than(terms.round(), now) => return None,
             State::Gather => Demand::Refuse,
             _ => Demand::Gather,
         };

@@ -105,6 +105,11 @@ impl Round {
         self.permitted
     }
 
+    /// Whether this is a closed gather whose members have had less than `time` to agree with this node's join.
+    pub fn is_younger_than(&self, time: Span, now: Instant) -> bool {
+        self.is_closed() && self.permitted.is_none_or(|at| now.since(at) < time)
+    }
+
     /// Earlier joins of other nodes no longer count as agreement.
     pub fn forget_joins(&mut self) {
         self.others.clear();
