@@ -23,10 +23,6 @@ const SBD_MARGIN: Duration = Duration::from_secs(1);
 const HEAVY_LOSS: u8 = 30;
 /// No gap beside heavy loss may be longer. With this one, Proxmox HA still renews its lock in time.
 const GAP_UNDER_HEAVY_LOSS: Duration = Duration::from_secs(35);
-/// While the token is late, two nodes need a request and a reply per second to keep the bound of a gap.
-const STATUSES_PER_SECOND: f64 = 2.0;
-/// With a short failure timeout, they need six attempts in that time, so that a few losses remove no node.
-const STATUSES_PER_TIMEOUT: f64 = 12.0;
 /// Each ring's sequence number exceeds that of its predecessor by this much.
 const RING_STEP: u64 = 4;
 
@@ -250,25 +246,31 @@ pub(crate) fn lossy_companion_wait(run: &Run<'_>, ring: &View, node: usize, wait
     CHANGE * u32::from(has_heavy_loss(run, companions, ring.members, wait))
 }
 
-/// The part of `period` in which `node` and `ring`, both without quorum, stay apart because a member of one of them
-/// reaches all members of a quorate ring that is stalled. A merge would make them unavailable just when that ring may
-/// need their votes. Each stall excuses no more than the bound of a gap.
+/// The part of `period` in which `node` and `ring`, both without quorum, stay apart because a quorate ring is stalled
+/// and may need the vote of one of their members. That member reaches all others of the ring, or gives quorum to what
+/// is left of it. A merge would make it unavailable just then. A stall excuses no more than the bound of a gap,
+/// or the time until the ring's promises to its lost members end.
 ///
-/// Scenario: `candidates-wait-for-a-stalled-ring`.
+/// Scenarios: `candidates-wait-for-a-stalled-ring`, `lost-member-reaches-the-guest-of-a-rescue`.
 pub(crate) fn stalled_host_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
     let Some(own) = run.view_at(node, period.start).filter(|own| !own.quorate && !ring.quorate) else {
         return Duration::ZERO;
     };
     let (waiting, state) = (own.members | ring.members, run.conditions.at(period.start));
-    let is_awaited = |view: &View| {
-        let reaches_all =
-            |node: usize| view.members.iter().all(|it| state.in_contact(Nodes::one(node) | Nodes::one(it)));
-        view.quorate && (view.members & waiting).is_empty() && waiting.iter().any(reaches_all)
+    let reaches = |one: usize, other: usize| state.runs(other) && state.loss_between(one, other) < 100;
+    let reaching =
+        |hosts: Nodes| Nodes::from_iter(waiting.iter().filter(|node| hosts.iter().all(|it| reaches(*node, it))));
+    let is_host = |host: &usize| {
+        let Some(view) = run.view_at(*host, period.start).filter(|view| view.quorate) else { return false };
+        let others = view.members - waiting;
+        let left = Nodes::from_iter(others.iter().filter(|member| reaches(*host, *member)));
+        !reaching(others).is_empty() || !state.has_quorum(left, false) && state.has_quorum(left | reaching(left), false)
     };
-    let is_host = |host: &usize| run.view_at(*host, period.start).is_some_and(is_awaited);
     let bound = run.bounds(period.start).gap(Cause::Silence);
-    let stalls = run.cluster.all().iter().filter(is_host).flat_map(|host| run.stalls(host));
-    let allowed = |stall: Period| stall.start..stall.end.min(stall.start + bound);
+    let hosts = Nodes::from_iter((state.running() - waiting).iter().filter(is_host));
+    let (stalls, promised) = (hosts.iter().flat_map(|host| run.stalls(host)), promises_end(run, hosts, period.start));
+    let longest = |stall: &Period| bound + repairs_behind_a_limit(run, stall);
+    let allowed = |stall: Period| stall.start..stall.end.min(promised.max(stall.start + longest(&stall)));
     stalls.map(|stall| overlap(period, &allowed(stall))).max().unwrap_or_default()
 }
 
@@ -301,10 +303,11 @@ pub(crate) fn last_contact_under_loss(run: &Run<'_>, receiver: usize, gap: &Peri
     let blamed = run.causes(&timeout).explanations()[0];
     let deliveries = (all.without(receiver) - blamed).iter().flat_map(|node| &run.record(node).deliveries);
     let last = deliveries.map(|(at, _)| *at).filter(|at| timeout.contains(at)).max().unwrap_or(gap.start);
-    let room = GAP_UNDER_HEAVY_LOSS.saturating_sub(bounds.gap(Cause::Silence));
-    let mut departures = run.record(receiver).departures.iter();
-    let has_removal = departures.any(|(at, _)| (timeout.end..=gap.end + run.resolution()).contains(at));
-    last - gap.start + run.cluster.token_timeout().min(room) * u32::from(has_removal)
+    let lead = last - gap.start;
+    let wait = run.cluster.token_timeout().min(room_under_heavy_loss(bounds).saturating_sub(lead));
+    // A late frame can end the gap shortly before the removal.
+    let removal = timeout.end..=last + bounds.gap(Cause::Silence) + wait + run.resolution();
+    lead + wait * u32::from(run.record(receiver).departures.iter().any(|(at, _)| removal.contains(at)))
 }
 
 /// By how much the `gap` of `receiver` may exceed its bound, because its ring has tried to admit a node with heavy loss
@@ -320,8 +323,7 @@ pub(crate) fn abandoned_admission(run: &Run<'_>, receiver: usize, gap: &Period) 
     let outside = run.conditions.at(gap.start).running() - before.members;
     let has_abandoned_a_ring = after.members == before.members && after.ring > before.ring + RING_STEP;
     let bounds = run.bounds(gap.end);
-    let wait =
-        GAP_UNDER_HEAVY_LOSS.saturating_sub(bounds.gap(Cause::Silence)).clamp(bounds.failure / 10, bounds.failure);
+    let wait = room_under_heavy_loss(bounds).clamp(bounds.failure / 10, bounds.failure);
     wait * u32::from(has_abandoned_a_ring && has_heavy_loss(run, outside, before.members, gap))
 }
 
@@ -429,18 +431,53 @@ fn is_too_far(reference: &Run<'_>, node: usize) -> bool {
 ///
 /// Scenario: `packet-rate-is-too-low`.
 pub(crate) fn repairs_behind_a_limit(run: &Run<'_>, gap: &Period) -> Duration {
-    let applies = run.cluster.all().iter().any(|node| is_overloaded(run.conditions.at(gap.start), node));
-    GAP_UNDER_HEAVY_LOSS.saturating_sub(run.bounds(gap.end).gap(Cause::Silence)) * u32::from(applies)
+    room_under_heavy_loss(run.bounds(gap.end)) * u32::from(has_overloaded_port(run.conditions.at(gap.start)))
 }
 
-/// Whether the port of `node` passes fewer packets than a late ring sends to it without any retransmission: the
-/// clients' messages, and the pings, pongs and statuses of each other node.
+/// For how long a node may stay outside a `ring` without quorum while a third node is behind an overloaded port. Both
+/// may first try to merge with that node, and cannot know that this fails before they have tried. The bound is that for
+/// a disturbed ring, and the comparison with corosync still applies.
+///
+/// Scenario: `merge-fails-behind-a-limited-port`.
+pub(crate) fn return_beside_a_limit(run: &Run<'_>, ring: &View, time: Duration) -> Duration {
+    run.bounds(time).longest_wait() * u32::from(!ring.quorate && has_overloaded_port(run.conditions.at(time)))
+}
+
+/// The part of an `absence` in which `node` could join only by displacing a member of a quorate ring, because it has no
+/// path to that member. No timeout has removed the member, although corosync may drop it for its lossy link.
+///
+/// Scenario: `candidate-would-displace-a-lossy-member`.
+pub(crate) fn waits_for_a_place(run: &Run<'_>, node: usize, absence: &Period) -> Duration {
+    let is_blocked = |period: &Period| {
+        let state = run.conditions.at(period.start);
+        let works =
+            |ring: Nodes| ring.pairs().all(|(one, other)| state.runs(one) && state.loss_between(one, other) < 100);
+        let mut rings = run.cluster.all().iter().filter_map(|member| run.view_at(member, period.start));
+        rings.any(|View { members, quorate, .. }| {
+            let is_cut = members.iter().any(|member| state.loss_between(node, member) == 100);
+            *quorate && !members.contains(node) && works(*members) && is_cut
+        })
+    };
+    run.periods().into_iter().filter(is_blocked).map(|period| overlap(&period, absence)).sum()
+}
+
+fn has_overloaded_port(state: &State) -> bool {
+    state.running().iter().any(|node| is_overloaded(state, node))
+}
+
+/// Whether the port of `node` passes fewer packets than corosync must send to it without any fault, if it is set to the
+/// same failure timeout: the clients' messages, a token for each round of them, and knet's pings and pongs.
 fn is_overloaded(state: &State, node: usize) -> bool {
     let Some(Limit::Packets(rate)) = state.limit(node) else { return false };
-    let (nodes, ping_interval) = (state.cluster().nodes as f64, state.cluster().ping_timeout() / 2);
-    let statuses = STATUSES_PER_SECOND.max(STATUSES_PER_TIMEOUT / state.cluster().failure().as_secs_f64());
-    let from_each_node = 2.0 / ping_interval.as_secs_f64() + statuses;
-    f64::from(rate) < nodes / PROBE_INTERVAL.as_secs_f64() + (nodes - 1.0) * from_each_node
+    let (cluster, nodes) = (state.cluster(), state.cluster().nodes as f64);
+    let shortened = cluster.failure().div_duration_f64(cluster.corosync_timeout()).min(1.0);
+    let ping_interval = cluster.ping_timeout().as_secs_f64() / 2.0 * shortened;
+    f64::from(rate) < (nodes + 1.0) / PROBE_INTERVAL.as_secs_f64() + (nodes - 1.0) * 2.0 / ping_interval
+}
+
+/// By how much a gap may exceed its ordinary bound until it reaches the contract's limit for heavy loss.
+fn room_under_heavy_loss(bounds: Bounds) -> Duration {
+    GAP_UNDER_HEAVY_LOSS.saturating_sub(bounds.gap(Cause::Silence))
 }
 
 /// The parts of `period` in which some pair of nodes has no path.

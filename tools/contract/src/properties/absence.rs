@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use super::budget::has_used_up_budget;
 use crate::exceptions::{
-    arbiter_wait, follows_an_override, is_removed_again, lossy_companion_wait, promises_end, stalled_host_wait,
+    arbiter_wait, follows_an_override, is_removed_again, lossy_companion_wait, promises_end, return_beside_a_limit,
+    stalled_host_wait,
 };
 use crate::history::View;
 use crate::nodes::Nodes;
@@ -88,7 +89,8 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
         let device = || arbiter_wait(run, node, period).max(arbiter_wait(run, member, period));
         let companion = || lossy_companion_wait(run, ring, node, &(period.end.saturating_sub(total)..period.end));
-        if is_late && total > bounds.back() + device() + companion() {
+        let limited = || return_beside_a_limit(run, ring, period.start);
+        if is_late && total > (bounds.back() + device() + companion()).max(limited()) {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
                 ring.members,

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use crate::bounds::AT_ONCE;
 use crate::exceptions::{disagreement, either_end, is_interrupted_ring, parting_keeps_quorum};
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Run};
@@ -18,12 +19,20 @@ pub fn check(run: &Run<'_>) -> Option<String> {
         let mut departures = run.record(witness).departures.iter();
         let (at, node) = departures.find(|(at, node)| {
             are_on_one_side(run, witness, *node, *at)
+                && !has_restarted(run, witness, *node, *at)
                 && !is_interrupted_ring(run, witness, *node, *at)
                 && disagreement(run, *at).is_none_or(|it| !it.affected.contains(*node))
                 && !parting_keeps_quorum(run, Nodes::from_iter([witness, *node]), *at)
         })?;
         Some(format!("node {witness} sees node {node} leave at {}, although both are in one partition", seconds(*at)))
     })
+}
+
+/// Whether `node` has got a new daemon since the last view of `witness` before `time`. The departure is then that of
+/// the old daemon, which a stalled ring can report long after its exit.
+fn has_restarted(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
+    let before = run.view_at(witness, time.saturating_sub(AT_ONCE));
+    before.is_some_and(|view| view.members.contains(node) && run.conditions.at(time).started(node) > Some(view.at))
 }
 
 /// Whether two nodes have been in contact throughout, and no fault has affected them differently. A difference is

@@ -132,6 +132,15 @@ fn after_an_override_a_ring_may_lose_quorum_for_a_moment_although_a_candidate_wa
 }
 
 #[test]
+fn the_late_departure_of_a_restarted_daemon_parts_no_group() {
+    let parts = |steps: &str| {
+        let story = Story::of(&format!("nodes 3; {steps}; end at 60")).ring(40.0, &[1, 3], true);
+        story.ring(40.1, &[1, 2, 3], true).violated().contains(&GroupsStayTogether)
+    };
+    assert_eq!(["at 1: stop 2; at 2: start 2", "at 1: pause 2 for 1"].map(parts), [false, true]);
+}
+
+#[test]
 fn a_late_message_of_a_crashed_daemon_does_not_make_its_departure_a_removal() {
     let start = Story::of("nodes 3; at 0: hang 3 for 3; at 1.6: kill 2 for 0.1; end at 20");
     let story = start.clone().stall(0.0, 3.0).ring(1.7, &[2], false).ring(3.01, &[1, 3], true);
@@ -163,6 +172,47 @@ fn the_removal_of_a_lossy_node_may_take_one_more_token_timeout_within_35_seconds
     assert_bound(BoundedGap, [10.0, 10.25], |until| stalled(3, until).violated());
 }
 
+/// *F* + 2 s is 29.83 s, and the token timeout 12.65 s. Node 2 delivers for 4 s longer than node 1.
+#[test]
+fn a_late_delivery_and_the_wait_for_a_lossy_node_together_stay_within_35_seconds() {
+    assert_bound(BoundedGap, [35.0, 35.25], |until| {
+        let mut story = Story::of("nodes 3; token 12; at 0: lose 60% 3 - *; end at 60").stall(4.0, until);
+        story.history.records[0].deliveries.retain(|(at, _)| *at >= time(until));
+        story.ring(until - 0.1, &[3], false).ring(until, &[1, 2], true).violated()
+    });
+}
+
+/// *F* + 2 s is 10.03 s, and the token timeout 3.65 s.
+#[test]
+fn a_gap_beside_a_lossy_node_may_end_shortly_before_its_removal() {
+    assert_bound(BoundedGap, [13.6, 13.8], |removal| {
+        let story = Story::of("nodes 3; at 0: lose 60% 3 - *; end at 30").stall(0.0, 11.0);
+        story.ring(removal - 0.1, &[3], false).ring(removal, &[1, 2], true).violated()
+    });
+}
+
+#[test]
+fn nodes_without_quorum_may_take_15_seconds_to_merge_beside_an_overloaded_port() {
+    let merged = |rate: u32, at: f64| {
+        let start = Story::of(&format!("nodes 3; at 0: limit 1 to {rate} packets/s; at 0: cut 2 - * for 9; end at 40"));
+        let apart = start.ring(8.0, &[2], false).ring(8.0, &[1], false).ring(8.0, &[3], false);
+        apart.ring(at, &[2, 3], true).violated()
+    };
+    assert_bound(Return, [23.9, 24.1], |at| merged(20, at));
+    assert_bound(Return, [11.9, 12.1], |at| merged(21, at));
+}
+
+#[test]
+fn a_candidate_may_wait_only_while_it_would_displace_a_running_member() {
+    let is_late = |fault: &str| {
+        let start = Story::of(&format!("nodes 3; at 0: cut 3 - 1; at 10: {fault}; end at 45"));
+        let waiting = start.ring(8.0, &[3], false).ring(8.1, &[1, 2], true);
+        let corosync = waiting.clone().ring(18.0, &[1], false).ring(18.1, &[2, 3], true);
+        waiting.beside(&corosync).contains(&Return)
+    };
+    assert_eq!(["lose 40% 1 - 2", "cut 1 - 2"].map(is_late), [false, true]);
+}
+
 /// Twenty rotations take 30 s, so the bound of a gap is 40.03 s.
 #[test]
 fn a_slow_and_lossy_node_may_go_if_corosync_keeps_it_without_service() {
@@ -190,7 +240,7 @@ fn a_single_cut_link_excuses_nothing_however_long_corosync_stalls() {
     assert!(removal.beside(&start.stall(0.0, 30.0)).contains(&NoNeedlessLoss));
 }
 
-/// Each of three nodes gets 20.4 packets per second.
+/// Corosync sends each of three nodes at least 20.4 packets per second.
 #[test]
 fn a_gap_may_last_35_seconds_only_if_a_port_is_overloaded() {
     let gap = |seconds| Story::named("packet-rate-is-too-low").stall(0.0, seconds);
@@ -208,10 +258,10 @@ fn a_node_may_go_if_its_overloaded_port_stalls_corosync_too() {
     assert!(loses(without(2, &[1, 3]), 3.75), "a node without a limit must stay");
 }
 
-/// The clients of seven nodes send 28 messages per second, and six nodes add 7.7 pings and pongs, and 12 statuses.
+/// The clients of seven nodes send 28 messages per second with 4 tokens, and six nodes add 7.7 pings and pongs.
 #[test]
-fn a_port_with_room_for_messages_pings_and_statuses_is_not_overloaded() {
-    assert_bound(NoNeedlessLoss, [47.0, 48.0], |rate| {
+fn a_port_with_room_for_messages_tokens_and_pings_is_not_overloaded() {
+    assert_bound(NoNeedlessLoss, [39.0, 40.0], |rate| {
         let start = Story::of(&format!("nodes 7; at 0: limit 7 to {rate} packets/s; end at 21"));
         let removal = start.clone().ring(20.0, &[7], false).ring(20.1, &[1, 2, 3, 4, 5, 6], true);
         removal.beside(&start.stall(0.0, 8.0))
@@ -229,6 +279,18 @@ fn nodes_without_quorum_may_stay_apart_only_while_the_ring_that_they_wait_for_is
     assert_eq!([7.9, 8.1].map(|merged| is_late(4.0, merged)), [false, true], "the stall is over at their start");
     assert_eq!([14.9, 15.1].map(|merged| is_late(12.0, merged)), [false, true]);
     assert_eq!([18.8, 19.0].map(|merged| is_late(24.0, merged)), [false, true], "a gap may last 12.89 s");
+}
+
+/// Node 1 reaches node 5 from second 16 on.
+#[test]
+fn a_lost_member_may_stay_apart_from_a_node_whose_vote_the_stalled_rest_needs() {
+    let start = Story::named("lost-member-reaches-the-guest-of-a-rescue").ring(0.1, &[1, 2, 3, 4], true);
+    let lost = start.ring(2.0, &[5], false).ring(14.8, &[1], false).ring(14.8, &[2], false);
+    let is_late = |stall_end| {
+        let story = lost.clone().stall(8.0, stall_end).ring(21.0, &[3, 4, 5], true).ring(21.0, &[1, 2], false);
+        story.violated().contains(&Return)
+    };
+    assert_eq!([21.0, 16.0].map(is_late), [false, true]);
 }
 
 /// *F* + 2 s is 10.03 s, and the gap begins at 10 s.
