@@ -43,7 +43,9 @@ limit=14400 with_power_switch on node4 "/usr/share/pacemaker/tests/cts-lab --nod
 on node4 "fails grep -v -e 'pacemakerd.*Could not get executable for PID [0-9]*: No such file' \
 	-e 'stonith resource FencingFail might be active on 2 nodes' -e 'Audit FileAudit FAILED' \
 	<(grep -E 'node4 (BadNews:|Audit .* FAILED)' /var/log/cts.log)
-	grep \"Overall Results.*'skipped': 0\" /var/log/cts.log"
+	grep 'Overall Results' /var/log/cts.log"
+# NearQuorumPoint draws the nodes that it starts and stops, and skips itself if the draw changes none of them.
+on node4 "fails grep -v NearQuorumPoint <(grep \"Test .*'skipped': [1-9]\" /var/log/cts.log)"
 
 # FileAudit is judged by its findings, which are core files and stale IPC files. When ComponentFail kills one of
 # Pacemaker's daemons, nobody removes the directories that libqb has made for that daemon's connections, also on
