@@ -67,6 +67,18 @@ pub(crate) fn promises_end(run: &Run<'_>, nodes: Nodes, time: Duration) -> Durat
     last_contact.map_or(Duration::ZERO, |at| at + run.bounds(time).expiry())
 }
 
+/// The time until which `nodes` may stay apart without quorum, as of `time`. All nodes without quorum that reach each
+/// other merge in one change, so that change also waits for the promises of a third such node.
+///
+/// Scenario: `merge-waits-for-a-third-nodes-promise`.
+pub(crate) fn merge_promises_end(run: &Run<'_>, nodes: Nodes, time: Duration) -> Duration {
+    let takes_part = |third: &usize| {
+        run.view_at(*third, time).is_some_and(|view| !view.quorate)
+            && run.conditions.at(time).in_contact(nodes | Nodes::one(*third))
+    };
+    promises_end(run, nodes | Nodes::from_iter(run.cluster.all().iter().filter(takes_part)), time)
+}
+
 /// Whether a running node has left another's ring twice in the five minutes before `time`. Its return may then take as
 /// long as on corosync, since each quick return of a flapping node costs the others a gap.
 ///
@@ -130,11 +142,13 @@ pub(crate) fn arbiter_wait(run: &Run<'_>, node: usize, overlap: &Period) -> Dura
 
 /// Whether `witness` sees `node` leave at `time` because a fault has interrupted the installation of a ring. Members
 /// install a ring as the token passes, so the two then come from different rings. Their next ring must have both, and
-/// each such departure needs a fault of its own.
+/// each such departure needs a fault of its own, or an overloaded port, which can stop the token of any ring.
 ///
-/// Scenario: `guest-restarts-in-the-commit`.
+/// Scenarios: `guest-restarts-in-the-commit`, `limited-port-interrupts-a-ring`.
 pub(crate) fn is_interrupted_ring(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
-    let Some(next) = run.view_after(witness, time).filter(|view| view.members.contains(node)) else { return false };
+    let is_overloaded = has_overloaded_port(run.conditions.at(time));
+    // With such a port, the next ring can still be synchronizing when the run ends. The bound of a gap limits that.
+    let Some(next) = run.view_after(witness, time) else { return is_overloaded };
     let missed_a_ring = |member: usize| {
         let last = run.view_before(member, next).filter(|it| it.ring + RING_STEP < next.ring)?;
         // A ring is notified again when it loses quorum, which can be long after the fault.
@@ -145,9 +159,8 @@ pub(crate) fn is_interrupted_ring(run: &Run<'_>, witness: usize, node: usize, ti
     let since = run.with_lead(&(time..time)).start.max(before.at).max(previous.map_or(Duration::ZERO, |it| it.0));
     // The first step hits a settled cluster, which is not installing a ring.
     let steps = run.scenario.steps();
-    steps
-        .iter()
-        .any(|step| step.at > steps[0].at && (since..=time).contains(&step.at) && step.action.repair().is_some())
+    let mut faults = steps.iter().filter(|step| step.at > steps[0].at && step.action.repair().is_some());
+    next.members.contains(node) && (is_overloaded || faults.any(|step| (since..=time).contains(&step.at)))
 }
 
 /// Whether two nodes part at `time` because no majority can have both. One of them must be quorate afterwards.
@@ -434,13 +447,25 @@ pub(crate) fn repairs_behind_a_limit(run: &Run<'_>, gap: &Period) -> Duration {
     room_under_heavy_loss(run.bounds(gap.end)) * u32::from(has_overloaded_port(run.conditions.at(gap.start)))
 }
 
-/// For how long a node may stay outside a `ring` without quorum while a third node is behind an overloaded port. Both
-/// may first try to merge with that node, and cannot know that this fails before they have tried. The bound is that for
-/// a disturbed ring, and the comparison with corosync still applies.
+/// For how long the return of `node` may take while a third node is behind an overloaded port. That node still answers,
+/// so no timeout removes it, and a merge that includes it can fail more than once. corosync too can take longer than
+/// the usual bounds, though less often. The contract's limit for heavy loss holds instead, as for a gap.
 ///
-/// Scenario: `merge-fails-behind-a-limited-port`.
-pub(crate) fn return_beside_a_limit(run: &Run<'_>, ring: &View, time: Duration) -> Duration {
-    run.bounds(time).longest_wait() * u32::from(!ring.quorate && has_overloaded_port(run.conditions.at(time)))
+/// Scenarios: `merge-fails-behind-a-limited-port`, `limited-member-delays-an-admission`.
+pub(crate) fn return_beside_a_limit(run: &Run<'_>, node: usize, time: Duration) -> Duration {
+    let state = run.conditions.at(time);
+    let applies = state.running().without(node).iter().any(|third| is_overloaded(state, third));
+    GAP_UNDER_HEAVY_LOSS.max(run.bounds(time).longest_wait()) * u32::from(applies)
+}
+
+/// Whether `ring` may have this `loss` of quorum although candidates were waiting, because a member's port is
+/// overloaded. An admission needs that member's agreement, which can take longer than the lease lasts. The loss may
+/// last as long as a return beside that port.
+///
+/// Scenario: `limited-member-delays-an-admission`.
+pub(crate) fn admission_behind_a_limit(run: &Run<'_>, ring: &View, loss: &Period) -> bool {
+    let state = run.conditions.at(loss.start);
+    ring.members.iter().any(|member| is_overloaded(state, member)) && length(loss) <= GAP_UNDER_HEAVY_LOSS
 }
 
 /// The part of an `absence` in which `node` could join only by displacing a member of a quorate ring, because it has no

@@ -7,8 +7,8 @@ use std::time::Duration;
 use crate::bounds::{Cause, AT_ONCE};
 use crate::exceptions::{
     disagreement, either_end, fault_count, follows_a_quick_return, is_removed_again, keeps_a_flapping_node,
-    promises_end, repairs_behind_a_limit, resume_grace_end, stalls_before_the_timeout, step_down_time,
-    waits_for_a_place, yields_to_a_silent_node,
+    promises_end, repairs_behind_a_limit, resume_grace_end, return_beside_a_limit, stalls_before_the_timeout,
+    step_down_time, waits_for_a_place, yields_to_a_silent_node,
 };
 use crate::history::{History, View, PROBE_INTERVAL};
 use crate::nodes::Nodes;
@@ -283,7 +283,7 @@ fn absence_allowance(run: &Run<'_>, node: usize, period: &Period) -> Duration {
         bounds.back()
     };
     let usual = wait + promises_end(run, ring, period.start).saturating_sub(period.start) + extra_timeout(run);
-    let usual = usual + waits_for_a_place(run, node, period);
+    let usual = (usual + waits_for_a_place(run, node, period)).max(return_beside_a_limit(run, node, period.start));
     let disagreement = disagreement(run, period.start).filter(|it| it.affected.contains(node));
     length(period).min(usual.max(disagreement.map_or(Duration::ZERO, |it| it.end - period.start)))
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use super::budget::has_used_up_budget;
 use crate::exceptions::{
-    arbiter_wait, follows_an_override, is_removed_again, lossy_companion_wait, promises_end, return_beside_a_limit,
-    stalled_host_wait,
+    admission_behind_a_limit, arbiter_wait, follows_an_override, is_removed_again, lossy_companion_wait,
+    merge_promises_end, promises_end, return_beside_a_limit, stalled_host_wait,
 };
 use crate::history::View;
 use crate::nodes::Nodes;
@@ -47,7 +47,8 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
             && newcomers.iter().all(is_waiting)
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
             && promises_end(run, newcomers, loss.start) <= loss.start
-            && !follows_an_override(run, &loss);
+            && !follows_an_override(run, &loss)
+            && !admission_behind_a_limit(run, before, &loss);
         is_avoidable.then(|| {
             format!("node {node} loses quorum at {}, although nodes {newcomers} were reachable", seconds(loss.start))
         })
@@ -89,7 +90,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
         let device = || arbiter_wait(run, node, period).max(arbiter_wait(run, member, period));
         let companion = || lossy_companion_wait(run, ring, node, &(period.end.saturating_sub(total)..period.end));
-        let limited = || return_beside_a_limit(run, ring, period.start);
+        let limited = || return_beside_a_limit(run, node, period.start) * u32::from(!ring.quorate);
         if is_late && total > (bounds.back() + device() + companion()).max(limited()) {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
@@ -116,8 +117,9 @@ fn can_join(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> bool {
 
 /// The part of `period` in which a ring without quorum may be waiting for promises to expire.
 fn promise_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
+    let nodes = ring.members | Nodes::one(node);
     match ring.quorate {
         true => Duration::ZERO,
-        false => overlap(period, &(Duration::ZERO..promises_end(run, ring.members | Nodes::one(node), period.start))),
+        false => overlap(period, &(Duration::ZERO..merge_promises_end(run, nodes, period.start))),
     }
 }

@@ -92,6 +92,24 @@ fn an_interrupted_ring_may_separate_two_members_once() {
 }
 
 #[test]
+fn an_overloaded_port_may_interrupt_a_ring_without_a_further_fault() {
+    let departure = |rate: u32| {
+        let mut story = Story::of(&format!("nodes 5; at 0: limit 5 to {rate} packets/s; end at 40"));
+        story.history.records[0].departures.push((time(39.0), 2));
+        story
+    };
+    let next = |mut story: Story, missed_rings: u64, members: &[usize]| {
+        story.ring += 4 * missed_rings;
+        story.ring(39.0, members, true)
+    };
+    let parts = |story: Story| story.violated().contains(&GroupsStayTogether);
+    assert_eq!([15, 100].map(|rate| parts(next(departure(rate), 1, &[1, 2, 3, 4, 5]))), [false, true]);
+    assert_eq!([15, 100].map(|rate| parts(departure(rate))), [false, true], "the run ends before the next view");
+    assert!(parts(next(departure(15), 0, &[1, 2, 3, 4, 5])), "no ring was interrupted");
+    assert!(parts(next(departure(15), 1, &[1, 3, 4, 5])), "the next ring lacks node 2");
+}
+
+#[test]
 fn a_group_may_part_only_if_that_gives_it_quorum() {
     let start = Story::named("only-a-parted-group-has-quorum").ring(0.1, &[1, 2, 3], true).ring(30.1, &[2, 3], false);
     let parted = |quorate| start.clone().ring(33.0, &[3], false).ring(33.0, &[1, 2], quorate).violated();
@@ -129,6 +147,27 @@ fn after_an_override_a_ring_may_lose_quorum_for_a_moment_although_a_candidate_wa
     let start = Story::named("candidate-after-an-override").ring(0.1, &[1, 3], true).ring(2.0, &[1], false);
     let start = start.ring(17.0, &[1], true).ring(19.0, &[3], false).ring(19.2, &[1, 3], true).ring(32.1, &[2], false);
     assert_bound(Return, [40.3, 40.5], |at| start.clone().ring(39.9, &[3], false).ring(at, &[2, 3], true).violated());
+}
+
+#[test]
+fn a_ring_with_an_overloaded_member_may_lose_quorum_for_35_seconds_although_a_candidate_waits() {
+    let is_avoidable = |limit: &str, back: f64| {
+        let start = Story::of(&format!("nodes 3; at 0: limit {limit} packets/s; end at 60"));
+        let waiting = start.ring(8.0, &[3], false).ring(8.1, &[1, 2], true);
+        let story = waiting.ring(20.0, &[1], false).ring(20.0, &[2], false).ring(back, &[2, 3], true);
+        story.violated().contains(&Return)
+    };
+    assert_eq!([54.9, 55.1].map(|back| is_avoidable("1 to 15", back)), [false, true]);
+    assert!(is_avoidable("1 to 21", 22.9));
+}
+
+/// Node 2 has last reached node 4 at 14 s. Its promise ends at 25.39 s, and the return may take another 3 s.
+#[test]
+fn a_merge_without_quorum_may_wait_for_the_promise_of_a_third_node() {
+    let start = Story::named("merge-waits-for-a-third-nodes-promise").ring(0.1, &[1, 2, 3, 4], true);
+    let apart = start.ring(2.0, &[5], false).ring(14.7, &[1], false).ring(14.8, &[2], false).ring(16.3, &[3, 4], false);
+    let is_late = |at: f64| apart.clone().ring(at, &[1, 2, 5], true).violated().contains(&Return);
+    assert_eq!([28.3, 28.5].map(is_late), [false, true]);
 }
 
 #[test]
@@ -192,14 +231,27 @@ fn a_gap_beside_a_lossy_node_may_end_shortly_before_its_removal() {
 }
 
 #[test]
-fn nodes_without_quorum_may_take_15_seconds_to_merge_beside_an_overloaded_port() {
+fn nodes_without_quorum_may_take_35_seconds_to_merge_beside_an_overloaded_port() {
     let merged = |rate: u32, at: f64| {
-        let start = Story::of(&format!("nodes 3; at 0: limit 1 to {rate} packets/s; at 0: cut 2 - * for 9; end at 40"));
+        let start = Story::of(&format!("nodes 3; at 0: limit 1 to {rate} packets/s; at 0: cut 2 - * for 9; end at 50"));
         let apart = start.ring(8.0, &[2], false).ring(8.0, &[1], false).ring(8.0, &[3], false);
         apart.ring(at, &[2, 3], true).violated()
     };
-    assert_bound(Return, [23.9, 24.1], |at| merged(20, at));
+    assert_bound(Return, [43.9, 44.1], |at| merged(20, at));
     assert_bound(Return, [11.9, 12.1], |at| merged(21, at));
+}
+
+/// Node 2 resumes at 22 s.
+#[test]
+fn a_return_may_be_35_seconds_later_than_on_corosync_only_beside_an_overloaded_third_node() {
+    let is_late = |limit: &str, at: f64| {
+        let start = Story::of(&format!("nodes 3; at 0: limit {limit} packets/s; at 12: pause 2 for 10; end at 70"));
+        let removed = start.ring(20.0, &[1, 3], true).ring(22.0, &[2], false);
+        let back = |at: f64| removed.clone().ring(at, &[1, 2, 3], true);
+        back(at).beside(&back(23.0)).contains(&Return)
+    };
+    assert_eq!([57.9, 58.5].map(|at| is_late("1 to 15", at)), [false, true]);
+    assert_eq!(["1 to 21", "2 to 15"].map(|limit| is_late(limit, 30.0)), [true, true]);
 }
 
 #[test]
