@@ -183,7 +183,9 @@ pub static FAULTS: &[Fault] = &[
         name: "congested link",
         inject: |scene| {
             scene.lab.switch_port(3).shape(1, 60);
-            let flood = "while :; do head -c 20000 /dev/zero | dd bs=1000 status=none >/dev/udp/10.88.0.3/9; sleep 0.05; done";
+            // The loop starts no process, because on a busy host it would then send too little to fill the link.
+            let flood = "exec 3<>/dev/udp/10.88.0.3/9
+                while :; do for _ in {1..20}; do printf %1000s >&3; done; read -t 0.05 -u 3; done";
             scene.firewall("input", "udp dport 9 drop");
             scene.running.push(scene.lab.node(2).program("bash").args(["-c", flood]).timeout(Duration::from_secs(300)).spawn());
         },
