@@ -5,7 +5,7 @@
 //! *guard time*, lets it give up quorum before the others remove it. See `membership` for the protocol.
 
 use crate::config::{FailureConfig, Inherited, NodeConfig};
-use crate::time::Span;
+use crate::time::{Instant, Span};
 
 /// The longest tick. It follows no timeout, because the contract's fixed times (a return within 3 s, and a gap of at
 /// most 2 s beyond the failure timeout) apply to every timeout.
@@ -115,12 +115,13 @@ impl Terms {
 
     /// How long the holder of a full-length promise relies on it.
     pub fn lease(self) -> Span {
-        self.lease_of(self.promise())
+        self.lease_end(Instant(0), self.promise()).since(Instant(0))
     }
 
-    /// How long the holder relies on a `promise` of any length. The two nodes' clock rates may differ by 1 %.
-    pub fn lease_of(self, promise: Span) -> Span {
-        promise - self.margin() - promise / 100
+    /// Until when the holder relies on a `promise` of any length that counts from `start`. The two nodes' clock rates
+    /// may differ by 1 %. The holder always needs the whole margin, so a very short lease ends before its `start`.
+    pub fn lease_end(self, start: Instant, promise: Span) -> Instant {
+        start + (promise - promise / 100) - self.margin()
     }
 }
 
@@ -155,7 +156,8 @@ mod tests {
     #[test]
     fn the_whole_margin_is_deducted_even_from_a_short_promise() {
         let terms = Terms { timeout: Span::from_millis(8000), stall_limit: Span::from_millis(8000) };
-        let leases = [8000, 1000, 150].map(|ms| terms.lease_of(Span::from_millis(ms)));
-        assert_eq!(leases, [7720, 790, 0].map(Span::from_millis));
+        let at = |ms| Instant(0) + Span::from_millis(ms);
+        let ends = [8000, 1000, 100, 0].map(|ms| terms.lease_end(at(1000), Span::from_millis(ms)));
+        assert_eq!(ends, [8720, 1790, 899, 800].map(at));
     }
 }

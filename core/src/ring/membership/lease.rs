@@ -377,8 +377,7 @@ impl Leases {
         let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
         member.responses.on_answer(sent);
         if timeout > Span::ZERO {
-            let lease = terms.lease_of(timeout.min(terms.longest_promise()));
-            member.lease_until = member.lease_until.max(sent.after(lease));
+            member.lease_until = member.lease_until.max(terms.lease_end(sent, timeout.min(terms.longest_promise())));
         }
     }
 
@@ -391,7 +390,7 @@ impl Leases {
         let time = Span::from_millis(status.promise_ms.into());
         self.from_candidates.retain(|_, until| *until > sent);
         let until = self.from_candidates.entry(node).or_default();
-        *until = (*until).max(sent + terms.lease_of(time.min(terms.longest_promise())));
+        *until = (*until).max(terms.lease_end(sent, time.min(terms.longest_promise())));
     }
 
     /// Gives up the candidates' promises for all stamps up to this one, including those that are still in flight. This

@@ -28,14 +28,14 @@ fn promise(echo: u64) -> Status {
 fn the_promise_of_a_node_that_has_not_noticed_its_removal_does_not_count() {
     let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
     leases.on_candidate_status(NodeId(4), at(5), &Status { members: Vec::new(), ..promise(100) });
-    assert_eq!(leases.expiry(NodeId(1), &rule), Some(at(1) + TERMS.lease_of(TIMEOUT)));
+    assert_eq!(leases.expiry(NodeId(1), &rule), Some(TERMS.lease_end(at(1), TIMEOUT)));
 }
 
 #[test]
 fn a_host_relies_on_no_promise_that_it_has_renounced_even_if_that_arrives_later() {
     let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
     let expiry = |leases: &Leases| leases.expiry(NodeId(1), &rule);
-    let [alone, helped] = [1, 5].map(|second| Some(at(second) + TERMS.lease_of(TIMEOUT)));
+    let [alone, helped] = [1, 5].map(|second| Some(TERMS.lease_end(at(second), TIMEOUT)));
     leases.on_candidate_status(NodeId(4), at(5), &promise(100));
     assert_eq!(expiry(&leases), helped);
     leases.renounce_candidates(101);
@@ -51,7 +51,7 @@ fn a_promise_from_before_the_last_synchronization_does_not_count() {
     let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
     leases.on_synchronized(100);
     leases.on_candidate_status(NodeId(4), at(5), &promise(100));
-    assert_eq!(leases.expiry(NodeId(1), &rule), Some(at(1) + TERMS.lease_of(TIMEOUT)));
+    assert_eq!(leases.expiry(NodeId(1), &rule), Some(TERMS.lease_end(at(1), TIMEOUT)));
 }
 
 #[test]
@@ -62,4 +62,18 @@ fn a_candidate_reports_its_promise_only_for_a_fresh_stamp_of_the_same_daemon() {
         leases.promise_since(NodeId(1), Echo { stamp: 100, incarnation, arrived: at(2), is_fresh })
     });
     assert_eq!(reported, [Span::from_millis(1000), Span::ZERO, Span::ZERO]);
+}
+
+#[test]
+fn the_last_moments_of_a_promise_leave_its_holder_the_whole_margin() {
+    let rule = QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId));
+    for promise_ms in [1, 72, 199] {
+        let time = Span::from_millis(promise_ms.into());
+        let (mut by_member, mut by_candidate) = (host(), host());
+        by_member.on_answer(NodeId(3), at(15), time);
+        by_candidate.on_candidate_status(NodeId(4), at(15), &Status { promise_ms, ..promise(100) });
+        for leases in [by_member, by_candidate] {
+            assert!(leases.expiry(NodeId(1), &rule).is_some_and(|expiry| expiry + TERMS.margin() <= at(15) + time));
+        }
+    }
 }
