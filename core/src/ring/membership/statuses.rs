@@ -225,7 +225,7 @@ impl Membership {
     }
 
     /// The timeouts for which an answer is awaited: those of the watched ring, or else this node's own.
-    fn exchange_terms(&self, env: &Env) -> Option<Terms> {
+    pub(super) fn exchange_terms(&self, env: &Env) -> Option<Terms> {
         self.monitor.leases.terms.or(env.own_terms())
     }
 

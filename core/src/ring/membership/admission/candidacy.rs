@@ -69,6 +69,10 @@ pub struct Candidacy {
     awoke: Instant,
     /// How late an answer may be on the path to the node.
     delay: Span,
+    /// Whether this node has a reason to seek quorum without the node's ring first (`Peers::defer_lossy`).
+    is_deferred: bool,
+    /// Until when that reason counts.
+    deferral_end: Option<Instant>,
     /// Whether the contact has begun since the previous status.
     is_new: bool,
     /// Since when the node has reached all members of this node's ring, without a change of either ring.
@@ -91,6 +95,11 @@ impl Candidacy {
         self.contact
             .filter(|(_, last)| now.since(*last) <= GAP + self.slack + self.delay)
             .map(|(since, _)| now.since(since))
+    }
+
+    /// Whether the node is in contact, or its last answer is less than `time` old.
+    pub fn has_answered_within(&self, time: Span, now: Instant) -> bool {
+        self.contact(now).is_some() || self.contact.is_some_and(|(_, last)| now.since(last) < time)
     }
 
     /// For how long the node has been answering, short gaps included; `None` without contact.
@@ -119,6 +128,17 @@ impl Candidacy {
     pub fn is_willing(&self, is_gathering: bool, now: Instant) -> bool {
         let has_left_its_ring = !self.says(flag::SETTLED, now) && (self.says(flag::READY, now) || !is_gathering);
         has_left_its_ring || is_gathering && self.says(flag::ACCEPTED, now)
+    }
+
+    /// Records whether there is a reason to defer a merge with the node's ring. Reasons count only for the time
+    /// `longest` after the first one, until this node's ring changes or a merge with the node fails.
+    pub fn defer(&mut self, has_reason: bool, longest: Span, now: Instant) {
+        self.is_deferred = has_reason && now < *self.deferral_end.get_or_insert(now + longest);
+    }
+
+    /// Whether a merge with the node's ring must wait. A ring with a majority or quorum never waits.
+    pub fn is_deferred(&self) -> bool {
+        self.is_deferred && self.flags & (flag::PROTECTED | flag::QUORATE) == 0
     }
 
     /// The rank of the node's ring; `None` without contact.
@@ -239,9 +259,32 @@ impl Candidacy {
     /// failed. If the foreign node `is_to_blame`, its contact so far no longer counts.
     pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
-        (self.reaches_since, self.accepted_since) = (None, None);
+        (self.reaches_since, self.accepted_since, self.deferral_end, self.is_deferred) = Default::default();
         if is_to_blame {
             (self.contact, self.served) = Default::default();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deferral_ends_with_its_reason_or_its_time_and_begins_again_after_a_failed_merge() {
+        let mut candidacy = Candidacy::default();
+        let defers = |candidacy: &mut Candidacy, has_reason, at| {
+            candidacy.defer(has_reason, Span(100), Instant(at));
+            candidacy.is_deferred()
+        };
+        let steps = [(false, 0), (true, 50), (false, 60), (true, 149), (true, 150)];
+        assert_eq!(
+            steps.map(|(has_reason, at)| defers(&mut candidacy, has_reason, at)),
+            [false, true, false, true, false]
+        );
+        candidacy.start_over(true);
+        assert!(defers(&mut candidacy, true, 500));
+        candidacy.on_status(Status { flags: flag::QUORATE, ..Status::default() }, &[], Instant(500));
+        assert!(!candidacy.is_deferred());
     }
 }

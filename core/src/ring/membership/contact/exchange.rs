@@ -85,6 +85,11 @@ impl Contact {
         self.round_trip.limit() + self.backoff * 2
     }
 
+    /// Whether the path has lately lost more than a single request.
+    pub fn keeps_losing(&self, terms: Terms) -> bool {
+        self.backoff > terms.ticks(1)
+    }
+
     /// Whether the next request must wait, because the last one is unanswered. It waits for the backoff, and for one
     /// round trip, since further requests would only lengthen a queue on the path.
     pub fn is_busy(&self, now: Instant) -> bool {
