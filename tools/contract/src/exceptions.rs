@@ -147,8 +147,10 @@ pub(crate) fn arbiter_wait(run: &Run<'_>, node: usize, overlap: &Period) -> Dura
 /// Scenarios: `guest-restarts-in-the-commit`, `limited-port-interrupts-a-ring`.
 pub(crate) fn is_interrupted_ring(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
     let is_overloaded = has_overloaded_port(run.conditions.at(time));
-    // With such a port, the next ring can still be synchronizing when the run ends. The bound of a gap limits that.
-    let Some(next) = run.view_after(witness, time) else { return is_overloaded };
+    // With such a port, the next ring may synchronize for as long as a gap may last, and the run can end first.
+    let Some(next) = run.view_after(witness, time) else {
+        return is_overloaded && run.scenario.end() < time + GAP_UNDER_HEAVY_LOSS;
+    };
     let missed_a_ring = |member: usize| {
         let last = run.view_before(member, next).filter(|it| it.ring + RING_STEP < next.ring)?;
         // A ring is notified again when it loses quorum, which can be long after the fault.
@@ -449,7 +451,8 @@ pub(crate) fn repairs_behind_a_limit(run: &Run<'_>, gap: &Period) -> Duration {
 
 /// For how long the return of `node` may take while a third node is behind an overloaded port. That node still answers,
 /// so no timeout removes it, and a merge that includes it can fail more than once. corosync too can take longer than
-/// the usual bounds, though less often. The contract's limit for heavy loss holds instead, as for a gap.
+/// the usual bounds, though less often. The contract's limit for heavy loss holds instead, as for a gap. In the
+/// comparison, that is the time by which the return may be later than corosync's.
 ///
 /// Scenarios: `merge-fails-behind-a-limited-port`, `limited-member-delays-an-admission`.
 pub(crate) fn return_beside_a_limit(run: &Run<'_>, node: usize, time: Duration) -> Duration {
@@ -458,14 +461,42 @@ pub(crate) fn return_beside_a_limit(run: &Run<'_>, node: usize, time: Duration) 
     GAP_UNDER_HEAVY_LOSS.max(run.bounds(time).longest_wait()) * u32::from(applies)
 }
 
-/// Whether `ring` may have this `loss` of quorum although candidates were waiting, because a member's port is
-/// overloaded. An admission needs that member's agreement, which can take longer than the lease lasts. The loss may
-/// last as long as a return beside that port.
+/// For how long `node` and `ring`, which has no quorum, may stay apart beside a third node with an overloaded port or
+/// heavy loss. One of them may have begun to merge with that node before its loss showed, or when no other vote was in
+/// reach. That node is then a member, which only the operator's timeout may remove. corosync too misses the bound for a
+/// LAN here. The contract's limit for heavy loss holds instead, and under loss the comparison stays as it is.
 ///
-/// Scenario: `limited-member-delays-an-admission`.
-pub(crate) fn admission_behind_a_limit(run: &Run<'_>, ring: &View, loss: &Period) -> bool {
+/// Scenario: `merge-with-a-lossy-node-delays-another`.
+pub(crate) fn merge_beside_a_bad_path(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> Duration {
+    let both = ring.members | Nodes::one(node);
+    let is_lossy = has_heavy_loss(run, run.conditions.at(time).running() - both, both, &(time..time));
+    let longest = (GAP_UNDER_HEAVY_LOSS * u32::from(is_lossy)).max(return_beside_a_limit(run, node, time));
+    longest * u32::from(!ring.quorate)
+}
+
+/// Whether `ring` may have this `loss` of quorum although candidates were waiting, because a member has an overloaded
+/// port, or heavy loss to another member. An admission needs that member's agreement, which can take longer than the
+/// lease lasts. The loss may last as long as a return beside that member.
+///
+/// Scenarios: `limited-member-delays-an-admission`, `merge-with-a-lossy-node-delays-another`.
+pub(crate) fn admission_behind_a_bad_path(run: &Run<'_>, ring: &View, loss: &Period) -> bool {
     let state = run.conditions.at(loss.start);
-    ring.members.iter().any(|member| is_overloaded(state, member)) && length(loss) <= GAP_UNDER_HEAVY_LOSS
+    let has_bad_path = ring.members.iter().any(|member| is_overloaded(state, member))
+        || has_heavy_loss(run, ring.members, ring.members, &(loss.start..loss.start));
+    has_bad_path && length(loss) <= GAP_UNDER_HEAVY_LOSS
+}
+
+/// Whether `witness` sees `node` leave at `time` because a third node's overloaded port has passed for a broken link.
+/// With a shortened timeout, such a port can drop all packets from one member for *F*, and none from the others. Those
+/// cannot tell which end is faulty. The two must share a ring again within the contract's limit for heavy loss.
+///
+/// Scenario: `limited-port-passes-for-a-broken-link`.
+pub(crate) fn port_passes_for_a_link(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
+    let (state, due) = (run.conditions.at(time), time + GAP_UNDER_HEAVY_LOSS);
+    let is_reunion = |view: &View| time < view.at && view.at <= due && view.members.contains(node);
+    state.cluster().failure() < state.cluster().corosync_timeout()
+        && state.running().without(witness).without(node).iter().any(|third| is_overloaded(state, third))
+        && (due > run.scenario.end() || run.record(witness).views.iter().any(is_reunion))
 }
 
 /// The part of an `absence` in which `node` could join only by displacing a member of a quorate ring, because it has no

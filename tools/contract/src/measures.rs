@@ -248,15 +248,23 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
     })
 }
 
+/// Whether a member of the `view` of `node` has gone on to a quorate ring without that node.
+fn is_stale(run: &Run<'_>, node: usize, view: &View, time: Duration) -> bool {
+    let mut views = view.members.iter().filter_map(|member| run.view_at(member, time));
+    views.any(|other| other.quorate && other.ring > view.ring && !other.members.contains(node))
+}
+
 /// The periods in which a node has no quorum or, with `two_node`, lacks the other node. They count only while the
 /// network would allow better. Counting the time for which the node is cut off would favour corosync, which tells a
-/// removed node of its loss of quorum later than the contract permits.
+/// removed node of its loss of quorum later than the contract permits. For the same reason a stale quorum is none.
 fn absences(run: &Run<'_>, node: usize) -> Vec<Period> {
     let mut absences: Vec<Period> = Vec::new();
     for period in run.periods() {
         let (state, view) = (run.conditions.at(period.start), run.view_at(node, period.start));
         let is_in = view.is_some_and(|view| {
-            view.quorate && (!run.cluster.quorum.two_node || view.members.includes(state.nodes_expected_quorate()))
+            view.quorate
+                && !is_stale(run, node, view, period.start)
+                && (!run.cluster.quorum.two_node || view.members.includes(state.nodes_expected_quorate()))
         });
         match absences.last_mut() {
             _ if is_in || !state.nodes_expected_quorate().contains(node) => {}

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use super::budget::has_used_up_budget;
 use crate::exceptions::{
-    admission_behind_a_limit, arbiter_wait, follows_an_override, is_removed_again, lossy_companion_wait,
-    merge_promises_end, promises_end, return_beside_a_limit, stalled_host_wait,
+    admission_behind_a_bad_path, arbiter_wait, follows_an_override, is_removed_again, lossy_companion_wait,
+    merge_beside_a_bad_path, merge_promises_end, promises_end, stalled_host_wait,
 };
 use crate::history::View;
 use crate::nodes::Nodes;
@@ -48,7 +48,7 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
             && promises_end(run, newcomers, loss.start) <= loss.start
             && !follows_an_override(run, &loss)
-            && !admission_behind_a_limit(run, before, &loss);
+            && !admission_behind_a_bad_path(run, before, &loss);
         is_avoidable.then(|| {
             format!("node {node} loses quorum at {}, although nodes {newcomers} were reachable", seconds(loss.start))
         })
@@ -90,8 +90,8 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
         let device = || arbiter_wait(run, node, period).max(arbiter_wait(run, member, period));
         let companion = || lossy_companion_wait(run, ring, node, &(period.end.saturating_sub(total)..period.end));
-        let limited = || return_beside_a_limit(run, node, period.start) * u32::from(!ring.quorate);
-        if is_late && total > (bounds.back() + device() + companion()).max(limited()) {
+        let third = || merge_beside_a_bad_path(run, ring, node, period.start);
+        if is_late && total > (bounds.back() + device() + companion()).max(third()) {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
                 ring.members,

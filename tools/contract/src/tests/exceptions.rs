@@ -105,6 +105,9 @@ fn an_overloaded_port_may_interrupt_a_ring_without_a_further_fault() {
     let parts = |story: Story| story.violated().contains(&GroupsStayTogether);
     assert_eq!([15, 100].map(|rate| parts(next(departure(rate), 1, &[1, 2, 3, 4, 5]))), [false, true]);
     assert_eq!([15, 100].map(|rate| parts(departure(rate))), [false, true], "the run ends before the next view");
+    let mut unfinished = departure(15);
+    unfinished.history.records[0].departures[0].0 = time(4.9);
+    assert!(parts(unfinished), "no view follows within 35 s");
     assert!(parts(next(departure(15), 0, &[1, 2, 3, 4, 5])), "no ring was interrupted");
     assert!(parts(next(departure(15), 1, &[1, 3, 4, 5])), "the next ring lacks node 2");
 }
@@ -150,15 +153,18 @@ fn after_an_override_a_ring_may_lose_quorum_for_a_moment_although_a_candidate_wa
 }
 
 #[test]
-fn a_ring_with_an_overloaded_member_may_lose_quorum_for_35_seconds_although_a_candidate_waits() {
-    let is_avoidable = |limit: &str, back: f64| {
-        let start = Story::of(&format!("nodes 3; at 0: limit {limit} packets/s; end at 60"));
+fn a_ring_with_an_overloaded_or_lossy_member_may_lose_quorum_for_35_seconds_although_a_candidate_waits() {
+    let is_avoidable = |fault: &str, back: f64| {
+        let start = Story::of(&format!("nodes 3; at 0: {fault}; end at 60"));
         let waiting = start.ring(8.0, &[3], false).ring(8.1, &[1, 2], true);
         let story = waiting.ring(20.0, &[1], false).ring(20.0, &[2], false).ring(back, &[2, 3], true);
         story.violated().contains(&Return)
     };
-    assert_eq!([54.9, 55.1].map(|back| is_avoidable("1 to 15", back)), [false, true]);
-    assert!(is_avoidable("1 to 21", 22.9));
+    for (bad, milder) in [("limit 1 to 15 packets/s", "limit 1 to 21 packets/s"), ("lose 30% 1 - *", "lose 29% 1 - *")]
+    {
+        assert_eq!([54.9, 55.1].map(|back| is_avoidable(bad, back)), [false, true]);
+        assert!(is_avoidable(milder, 22.9));
+    }
 }
 
 /// Node 2 has last reached node 4 at 14 s. Its promise ends at 25.39 s, and the return may take another 3 s.
@@ -231,14 +237,39 @@ fn a_gap_beside_a_lossy_node_may_end_shortly_before_its_removal() {
 }
 
 #[test]
-fn nodes_without_quorum_may_take_35_seconds_to_merge_beside_an_overloaded_port() {
-    let merged = |rate: u32, at: f64| {
-        let start = Story::of(&format!("nodes 3; at 0: limit 1 to {rate} packets/s; at 0: cut 2 - * for 9; end at 50"));
+fn nodes_without_quorum_may_take_35_seconds_to_merge_beside_an_overloaded_port_or_heavy_loss() {
+    let merged = |fault: &str, at: f64| {
+        let start = Story::of(&format!("nodes 3; at 0: {fault}; at 0: cut 2 - * for 9; end at 60"));
         let apart = start.ring(8.0, &[2], false).ring(8.0, &[1], false).ring(8.0, &[3], false);
         apart.ring(at, &[2, 3], true).violated()
     };
-    assert_bound(Return, [43.9, 44.1], |at| merged(20, at));
-    assert_bound(Return, [11.9, 12.1], |at| merged(21, at));
+    assert_bound(Return, [43.9, 44.1], |at| merged("limit 1 to 20 packets/s", at));
+    assert_bound(Return, [11.9, 12.1], |at| merged("limit 1 to 21 packets/s", at));
+    // The promises to the lossy node end at 16.53 s, and the bounds count from there.
+    let lossy = |percent: u8, at: f64| merged(&format!("lose {percent}% 1 - 3; at 9: lose {percent}% 1 - 2"), at);
+    assert_bound(Return, [51.4, 51.6], |at| lossy(30, at));
+    assert_bound(Return, [19.4, 19.6], |at| lossy(29, at));
+}
+
+#[test]
+fn with_a_shortened_timeout_an_overloaded_port_may_part_two_healthy_nodes_for_35_seconds() {
+    let parts = |setting: &str, rate: u32, back: f64| {
+        let start = Story::of(&format!("nodes 3; {setting}; at 0: limit 1 to {rate} packets/s; end at 60"));
+        let story = start.ring(10.0, &[3], false).ring(10.0, &[1, 2], true).ring(back, &[2, 3], true);
+        story.violated().contains(&GroupsStayTogether)
+    };
+    assert_eq!([44.9, 45.1].map(|back| parts("failure_timeout 3", 15, back)), [false, true]);
+    assert!(parts("failure_timeout 3", 100, 12.0) && parts("links 1", 15, 12.0));
+}
+
+/// Node 2 resumes at 22 s. On corosync it reports nothing until it is back.
+#[test]
+fn a_removed_node_is_out_even_while_it_reports_a_stale_quorum() {
+    let start = Story::of("nodes 3; at 0: delay 0.1 2 - *; at 12: pause 2 for 10; end at 50").ring(20.0, &[1, 3], true);
+    let corosync = start.clone().ring(30.0, &[1, 2, 3], true);
+    let is_late =
+        |at: f64| start.clone().ring(22.0, &[2], false).ring(at, &[1, 2, 3], true).beside(&corosync).contains(&Return);
+    assert_eq!([32.9, 45.0].map(is_late), [false, true]);
 }
 
 /// Node 2 resumes at 22 s.

@@ -1,5 +1,6 @@
 //! Simulator tests with scripted faults. They form one test binary, so that their shared code is compiled once.
 
+mod bad_paths;
 mod classic;
 mod conflicts;
 mod congestion;

@@ -1,0 +1,77 @@
+//! Nodes 2 and 3 are healthy, and must get a common quorum beside node 1, whose path is lossy or narrow.
+
+use std::time::Duration;
+
+use evensong_contract::{judge_alone, parse, scenario_files, Engine, History, Nodes, Scenario, View};
+use evensong_sim::contract::Player;
+
+fn play(scenario: &Scenario, engine: Engine, seed: u64) -> History {
+    Player { seed, ..Player::default() }.play(scenario, engine, 0)
+}
+
+/// The first view of `node` from second `start` on for which `holds` is true, as seconds after `start`.
+fn wait(history: &History, node: usize, start: f64, holds: impl Fn(&View) -> bool) -> Option<f64> {
+    let mut views = history.records[node - 1].views.iter();
+    views.find(|view| view.at.as_secs_f64() >= start && holds(view)).map(|view| view.at.as_secs_f64() - start)
+}
+
+fn unites(view: &View) -> bool {
+    view.quorate && view.members.includes(Nodes::from_iter([2, 3]))
+}
+
+/// The median time from `start` until node 2 shares a quorate ring with node 3.
+fn median_return(steps: &str, start: f64, engine: Engine) -> f64 {
+    let scenario = parse(&format!("nodes 3\n{steps}")).expect("it is valid");
+    let time = |seed| wait(&play(&scenario, engine, seed), 2, start, unites).unwrap_or(f64::INFINITY);
+    let mut times = Vec::from_iter((0..49).map(time));
+    times.sort_by(f64::total_cmp);
+    times[24]
+}
+
+/// Plays a scenario file until second `end`. The files end early, because rare runs of both engines exceed any bound.
+fn prolonged(name: &str, end: u64, seed: u64) -> History {
+    let file = scenario_files().into_iter().find(|file| file.ends_with(format!("{name}.txt"))).expect("it exists");
+    let short = parse(&std::fs::read_to_string(file).expect("it is readable")).expect("it is valid");
+    let scenario = Scenario::new(short.cluster, short.steps().to_vec(), Duration::from_secs(end));
+    let history = play(&scenario, Engine::Evensong, seed);
+    let violations = judge_alone(&scenario, Engine::Evensong, &history);
+    assert!(violations.is_empty(), "{violations:?}");
+    history
+}
+
+/// Asserts that node 3 loses quorum after second `start`, and has it together with node 2 within 35 s.
+#[track_caller]
+fn assert_quorum_returns(history: &History, start: f64) {
+    let loss = start + wait(history, 3, start, |view| !view.quorate).expect("this seed needs the exception");
+    assert!(wait(history, 3, loss, unites).is_some_and(|time| time <= 35.0), "{history}");
+}
+
+#[test]
+fn a_restarted_node_is_back_at_most_3_s_later_than_on_corosync_although_joins_displace_the_statuses() {
+    let steps = "at 4: limit 1 to 25 packets/s\nat 12: stop 2\nat 16: start 2\nend at 40";
+    let [evensong, corosync] = [Engine::Evensong, Engine::Corosync].map(|engine| median_return(steps, 16.0, engine));
+    assert!(evensong <= corosync + 3.0, "{evensong} s against {corosync} s");
+}
+
+#[test]
+fn healthy_nodes_usually_get_quorum_within_3_s_although_a_lossy_node_outranks_them() {
+    let time = median_return("at 4: lose 60% 1 - *\nat 12: hang 2 for 10\nend at 48", 22.0, Engine::Evensong);
+    assert!(time <= 3.0, "{time} s");
+}
+
+#[test]
+fn nodes_that_a_merge_with_a_lossy_node_keeps_apart_meet_within_35_s() {
+    let time = wait(&prolonged("merge-with-a-lossy-node-delays-another", 70, 32), 2, 22.0, unites);
+    assert!(time.is_some_and(|time| (3.0..=35.0).contains(&time)), "this seed must need the exception: {time:?}");
+}
+
+#[test]
+fn a_ring_whose_lossy_or_overloaded_member_delays_an_admission_has_quorum_again_within_35_s() {
+    assert_quorum_returns(&prolonged("merge-with-a-lossy-node-delays-another", 70, 136), 25.0);
+    assert_quorum_returns(&prolonged("limited-member-delays-an-admission", 70, 5), 25.0);
+}
+
+#[test]
+fn a_healthy_node_that_is_removed_for_an_overloaded_port_is_back_within_35_s() {
+    assert_quorum_returns(&prolonged("limited-port-passes-for-a-broken-link", 50, 75), 4.0);
+}
