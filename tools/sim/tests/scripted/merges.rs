@@ -3,6 +3,7 @@
 use evensong_sim::contract::Player;
 use evensong_sim::failover::options;
 use evensong_sim::scenario::Scenario;
+use evensong_sim::trace::Trace;
 
 /// A cluster of two nodes with a delay of 1 ms per hop. Host 0 has just restarted, so their rings are about to merge.
 fn merging() -> Scenario {
@@ -63,4 +64,23 @@ fn a_rescue_replaces_a_silent_representative_in_one_change() {
         let rings = Vec::from_iter(history.records[1].views.iter().map(|view| view.members.to_string()));
         assert!(rings.iter().all(|ring| ring != "2,3") && rings.last().is_some_and(|it| it == "2,3,4"), "{rings:?}");
     }
+}
+
+/// A member tells the others of a candidate that does not hear them. On a limited port, such statuses to nodes that had
+/// already gone took the room that the next ring needed.
+#[test]
+fn a_waiting_candidate_causes_no_statuses_to_a_member_that_has_left() {
+    let mut scenario = Scenario::with(options(5, None));
+    scenario.wait_for_one_ring(3000);
+    scenario.kill(1);
+    scenario.wait_for_members(0, &[1, 3, 4, 5], 3000);
+    scenario.pause(4, 8000);
+    scenario.kill(2);
+    scenario.start(1);
+    scenario.run(2000);
+    scenario.world.trace = Trace::new(1_000_000);
+    scenario.run(3000);
+    assert_eq!(scenario.members(0), [1, 3, 4, 5], "the paused node must hold up the next ring");
+    let sent_to = |node| scenario.world.trace.lines().any(|line| line.contains(&format!("1: -> to {node}: status")));
+    assert_eq!([2, 3].map(sent_to), [true, false]);
 }

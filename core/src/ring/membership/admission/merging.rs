@@ -336,10 +336,12 @@ impl Membership {
             }
         }
         // If a candidate cannot reach some member, that member learns of the candidate only from this node's status. A
-        // status request carries that status, so send the member one.
+        // status request carries that status, so send the member one. Until the next ring is installed, the members
+        // still include those that have gone.
         let candidates = self.peers.nodes(|_, it| it.contact(now) > Some(GAP) && it.rank(now) < Some(rank));
         for member in self.members.clone().into_iter().filter(|member| *member != env.me) {
-            if candidates.iter().any(|node| !self.peers[*node].candidacy.hears_all(&[member], now)) {
+            let is_unheard = candidates.iter().any(|node| !self.peers[*node].candidacy.hears_all(&[member], now));
+            if is_unheard && self.shares_ring(member) {
                 self.request_status(member, call);
             }
         }
