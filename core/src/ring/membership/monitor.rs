@@ -456,7 +456,7 @@ impl Monitor {
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             waits_for_many: self.suspects == 0 && member.flags & flag::WAITING_FOR_MANY != 0,
             is_spare: self.can_spare(&[node], scene),
-            is_replaceable: self.has_substitutes(node, scene),
+            is_replaceable: scene.rule.could_be_quorate(&self.with_substitutes(node, scene)),
             is_faulty: is_faulty(member, now),
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
@@ -483,12 +483,12 @@ impl Monitor {
         scene.rule.is_majority(self.rest(nodes, scene))
     }
 
-    /// Whether the members could have quorum without `node`, if necessary with the candidates that reach them.
-    fn has_substitutes(&self, node: NodeId, scene: &Scene<'_>) -> bool {
+    /// The ring that a rescue would form without `node`: the other members, and the candidates that reach them.
+    fn with_substitutes(&self, node: NodeId, scene: &Scene<'_>) -> Vec<NodeId> {
         let mut ring = self.rest(&[node], scene);
         ring.extend(scene.peers.select_reaching(&ring, scene.env.now));
         ring.sort_unstable();
-        scene.rule.could_be_quorate(&ring)
+        ring
     }
 
     /// Whether `accuser` was on this node's side of a split that has ended too late for it: it has rejected several

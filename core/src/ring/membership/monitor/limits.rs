@@ -103,12 +103,16 @@ impl Monitor {
             State::Gather => Demand::Refuse,
             _ => Demand::Gather,
         };
+        let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
+        if let Some(node) = self.weakest(limit, scene).filter(|_| guests.is_empty()) {
+            self.reject(node, Cause::StallLimit(waited), now, scene.outputs);
+            return None;
+        }
         self.stalls.restart_wait(now);
         let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.as_millis());
         log(scene.outputs, LogLevel::Warning, text);
         // Reject the nodes that a merge was admitting (its guests): another attempt with the same nodes could stall
         // just as long.
-        let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
         guests.iter().for_each(|guest| self.reject(*guest, Cause::Omitted, now, scene.outputs));
         guests.is_empty().then_some(demand)
     }
@@ -145,8 +149,26 @@ impl Monitor {
 
     /// Whether the members are a majority without `node`, and at least half of the others report the stall too.
     fn may_blame(&self, node: NodeId, scene: &Scene<'_>) -> bool {
-        let witnesses = || self.leases.active().filter(|(other, _)| *other != node);
-        let stalled = witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count();
-        2 * stalled >= witnesses().count().max(1) && self.can_spare(&[node], scene)
+        let (stalled, others) = self.witnesses(node);
+        2 * stalled >= others.max(1) && self.can_spare(&[node], scene)
+    }
+
+    /// The member to give up if the stall has lasted for twice the `limit`, so that a new ring has not helped. The same
+    /// members could then form rings forever: a path can pass most requests and yet drop the bursts of a recovery. Any
+    /// misses in this stall therefore count, and so do the votes of the candidates that a rescue would admit.
+    fn weakest(&self, limit: Span, scene: &Scene<'_>) -> Option<NodeId> {
+        let now = scene.env.now;
+        let stall = self.stalls.current().filter(|stall| stall.is_chargeable() && stall.duration() >= limit * 2)?;
+        let loss = |it: &Member| it.responses.loss() * u32::from(it.responses.has_missed_within(stall.duration(), now));
+        let losses = self.leases.active().map(|(node, it)| (Span(loss(it).into()), node));
+        let node = *verdict::outliers(losses.collect(), 4).first()?;
+        let (stalled, others) = self.witnesses(node);
+        (2 * stalled >= others && scene.rule.is_majority(self.with_substitutes(node, scene))).then_some(node)
+    }
+
+    /// How many of the active members other than `node` report a stall, and how many such members there are.
+    fn witnesses(&self, node: NodeId) -> (usize, usize) {
+        let others = || self.leases.active().filter(|(other, _)| *other != node);
+        (others().filter(|(_, it)| it.flags & flag::STALLED != 0).count(), others().count())
     }
 }
