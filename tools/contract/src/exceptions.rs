@@ -142,15 +142,11 @@ pub(crate) fn arbiter_wait(run: &Run<'_>, node: usize, overlap: &Period) -> Dura
 
 /// Whether `witness` sees `node` leave at `time` because a fault has interrupted the installation of a ring. Members
 /// install a ring as the token passes, so the two then come from different rings. Their next ring must have both, and
-/// each such departure needs a fault of its own, or an overloaded port, which can stop the token of any ring.
+/// each such departure needs a fault of its own.
 ///
-/// Scenarios: `guest-restarts-in-the-commit`, `limited-port-interrupts-a-ring`.
+/// Scenario: `guest-restarts-in-the-commit`.
 pub(crate) fn is_interrupted_ring(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
-    let is_overloaded = has_overloaded_port(run.conditions.at(time));
-    // With such a port, the next ring may synchronize for as long as a gap may last, and the run can end first.
-    let Some(next) = run.view_after(witness, time) else {
-        return is_overloaded && run.scenario.end() < time + GAP_UNDER_HEAVY_LOSS;
-    };
+    let Some(next) = run.view_after(witness, time) else { return false };
     let missed_a_ring = |member: usize| {
         let last = run.view_before(member, next).filter(|it| it.ring + RING_STEP < next.ring)?;
         // A ring is notified again when it loses quorum, which can be long after the fault.
@@ -162,7 +158,7 @@ pub(crate) fn is_interrupted_ring(run: &Run<'_>, witness: usize, node: usize, ti
     // The first step hits a settled cluster, which is not installing a ring.
     let steps = run.scenario.steps();
     let mut faults = steps.iter().filter(|step| step.at > steps[0].at && step.action.repair().is_some());
-    next.members.contains(node) && (is_overloaded || faults.any(|step| (since..=time).contains(&step.at)))
+    next.members.contains(node) && faults.any(|step| (since..=time).contains(&step.at))
 }
 
 /// Whether two nodes part at `time` because no majority can have both. One of them must be quorate afterwards.
@@ -284,8 +280,7 @@ pub(crate) fn stalled_host_wait(run: &Run<'_>, ring: &View, node: usize, period:
     let bound = run.bounds(period.start).gap(Cause::Silence);
     let hosts = Nodes::from_iter((state.running() - waiting).iter().filter(is_host));
     let (stalls, promised) = (hosts.iter().flat_map(|host| run.stalls(host)), promises_end(run, hosts, period.start));
-    let longest = |stall: &Period| bound + repairs_behind_a_limit(run, stall);
-    let allowed = |stall: Period| stall.start..stall.end.min(promised.max(stall.start + longest(&stall)));
+    let allowed = |stall: Period| stall.start..stall.end.min(promised.max(after_overload(run, &stall).start + bound));
     stalls.map(|stall| overlap(period, &allowed(stall))).max().unwrap_or_default()
 }
 
@@ -440,63 +435,75 @@ fn is_too_far(reference: &Run<'_>, node: usize) -> bool {
     stalls.flat_map(|stall| reference.conditions.spans(stall, is_far)).any(|stall| length(&stall) > CHANGE)
 }
 
-/// By how much a `gap` may exceed its bound while the clients overload a node's port. A repair or a step of that node's
-/// return then passes now and then, and restarts the failure timeout. The contract's limit for heavy loss holds
-/// instead, unless the ordinary bound is longer.
+/// The part of `period` that follows the last overload of a port in it. Only that part counts against a fixed time.
+///
+/// The node behind such a port answers most requests and makes some progress, so the ring keeps it for long. Each
+/// delivery and each membership change waits for it, for a time that is a matter of chance on corosync too.
+/// corosync is therefore the bound until the overload ends: the comparison applies, and `one-quorate-side` as always.
+///
+/// Scenarios: `overload-ends`, `limited-port-blocks-a-recovery`, `merge-fails-behind-a-limited-port`.
+pub(crate) fn after_overload(run: &Run<'_>, period: &Period) -> Period {
+    run.conditions.spans(period.clone(), has_overloaded_port).pop().map_or(period.start, |it| it.end)..period.end
+}
+
+/// Whether an overloaded port can have caused a departure or a loss of quorum at `time`. It can stop the token of a
+/// half-installed ring, delay an admission until the lease ends, or pass for a broken link to one member. As for
+/// `after_overload`, the comparison with corosync applies instead.
+///
+/// Scenarios: `limited-port-passes-for-a-broken-link`, `limited-member-delays-an-admission`.
+pub(crate) fn follows_an_overload(run: &Run<'_>, time: Duration) -> bool {
+    run.conditions.during(run.with_lead(&(time..time))).iter().any(has_overloaded_port)
+}
+
+/// By how much a `gap` may exceed its bound in the comparison, because it begins while a port is overloaded. The
+/// members exchange statuses while the token is late, which leaves less room for the repairs than on corosync.
 ///
 /// Scenario: `packet-rate-is-too-low`.
 pub(crate) fn repairs_behind_a_limit(run: &Run<'_>, gap: &Period) -> Duration {
     room_under_heavy_loss(run.bounds(gap.end)) * u32::from(has_overloaded_port(run.conditions.at(gap.start)))
 }
 
-/// For how long the return of `node` may take while a third node is behind an overloaded port. That node still answers,
-/// so no timeout removes it, and a merge that includes it can fail more than once. corosync too can take longer than
-/// the usual bounds, though less often. The contract's limit for heavy loss holds instead, as for a gap. In the
-/// comparison, that is the time by which the return may be later than corosync's.
+/// By how much more than usual the return of `node` may be later than on corosync, because a third node is behind an
+/// overloaded port. A merge that includes that node can fail, which takes the bound of a gap.
 ///
-/// Scenarios: `merge-fails-behind-a-limited-port`, `limited-member-delays-an-admission`.
+/// Scenario: `limited-member-delays-an-admission`.
 pub(crate) fn return_beside_a_limit(run: &Run<'_>, node: usize, time: Duration) -> Duration {
     let state = run.conditions.at(time);
     let applies = state.running().without(node).iter().any(|third| is_overloaded(state, third));
-    GAP_UNDER_HEAVY_LOSS.max(run.bounds(time).longest_wait()) * u32::from(applies)
+    run.bounds(time).gap(Cause::Hang) * u32::from(applies)
 }
 
-/// For how long `node` and `ring`, which has no quorum, may stay apart beside a third node with an overloaded port or
-/// heavy loss. One of them may have begun to merge with that node before its loss showed, or when no other vote was in
-/// reach. That node is then a member, which only the operator's timeout may remove. corosync too misses the bound for a
-/// LAN here. The contract's limit for heavy loss holds instead, and under loss the comparison stays as it is.
+/// For how long `node` and `ring`, which has no quorum, may stay apart beside a third node with heavy loss. One of them
+/// may have begun to merge with that node before its loss showed, or when no other vote was in reach. That node is then
+/// a member, which only the operator's timeout may remove. corosync too misses the bound for a LAN here. The contract's
+/// limit for heavy loss holds instead, and the comparison stays as it is.
 ///
 /// Scenario: `merge-with-a-lossy-node-delays-another`.
-pub(crate) fn merge_beside_a_bad_path(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> Duration {
+pub(crate) fn merge_beside_heavy_loss(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> Duration {
     let both = ring.members | Nodes::one(node);
     let is_lossy = has_heavy_loss(run, run.conditions.at(time).running() - both, both, &(time..time));
-    let longest = (GAP_UNDER_HEAVY_LOSS * u32::from(is_lossy)).max(return_beside_a_limit(run, node, time));
-    longest * u32::from(!ring.quorate)
+    GAP_UNDER_HEAVY_LOSS * u32::from(is_lossy && !ring.quorate)
 }
 
-/// Whether `ring` may have this `loss` of quorum although candidates were waiting, because a member has an overloaded
-/// port, or heavy loss to another member. An admission needs that member's agreement, which can take longer than the
-/// lease lasts. The loss may last as long as a return beside that member.
+/// By how much the `gap` of `receiver` may exceed its bound, because its ring has no quorum, and so takes the vote of
+/// a node with heavy loss. The merge, the synchronization and that node's removal can each take a timeout, and none of
+/// them delivers a message. corosync too exceeds the usual bound here. The contract's limit for heavy loss holds
+/// instead.
 ///
-/// Scenarios: `limited-member-delays-an-admission`, `merge-with-a-lossy-node-delays-another`.
-pub(crate) fn admission_behind_a_bad_path(run: &Run<'_>, ring: &View, loss: &Period) -> bool {
-    let state = run.conditions.at(loss.start);
-    let has_bad_path = ring.members.iter().any(|member| is_overloaded(state, member))
-        || has_heavy_loss(run, ring.members, ring.members, &(loss.start..loss.start));
-    has_bad_path && length(loss) <= GAP_UNDER_HEAVY_LOSS
+/// Scenario: `merge-with-a-lossy-node-delays-another`.
+pub(crate) fn merge_under_heavy_loss(run: &Run<'_>, receiver: usize, gap: &Period) -> Duration {
+    let Some(own) = run.view_at(receiver, gap.start).filter(|own| !own.quorate) else { return Duration::ZERO };
+    let outside = run.conditions.at(gap.start).running() - own.members;
+    room_under_heavy_loss(run.bounds(gap.end)) * u32::from(has_heavy_loss(run, outside, own.members, gap))
 }
 
-/// Whether `witness` sees `node` leave at `time` because a third node's overloaded port has passed for a broken link.
-/// With a shortened timeout, such a port can drop all packets from one member for *F*, and none from the others. Those
-/// cannot tell which end is faulty. The two must share a ring again within the contract's limit for heavy loss.
+/// Whether `ring` may have this `loss` of quorum although candidates were waiting, because a member has heavy loss to
+/// another one. An admission needs that member's agreement, which can take longer than the lease lasts. The loss may
+/// last as long as a return beside that member.
 ///
-/// Scenario: `limited-port-passes-for-a-broken-link`.
-pub(crate) fn port_passes_for_a_link(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
-    let (state, due) = (run.conditions.at(time), time + GAP_UNDER_HEAVY_LOSS);
-    let is_reunion = |view: &View| time < view.at && view.at <= due && view.members.contains(node);
-    state.cluster().failure() < state.cluster().corosync_timeout()
-        && state.running().without(witness).without(node).iter().any(|third| is_overloaded(state, third))
-        && (due > run.scenario.end() || run.record(witness).views.iter().any(is_reunion))
+/// Scenario: `merge-with-a-lossy-node-delays-another`.
+pub(crate) fn admission_under_heavy_loss(run: &Run<'_>, ring: &View, loss: &Period) -> bool {
+    has_heavy_loss(run, ring.members, ring.members, &(loss.start..loss.start)) && length(loss) <= GAP_UNDER_HEAVY_LOSS
 }
 
 /// The part of an `absence` in which `node` could join only by displacing a member of a quorate ring, because it has no

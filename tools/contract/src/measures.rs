@@ -291,7 +291,7 @@ fn absence_allowance(run: &Run<'_>, node: usize, period: &Period) -> Duration {
         bounds.back()
     };
     let usual = wait + promises_end(run, ring, period.start).saturating_sub(period.start) + extra_timeout(run);
-    let usual = (usual + waits_for_a_place(run, node, period)).max(return_beside_a_limit(run, node, period.start));
+    let usual = usual + waits_for_a_place(run, node, period) + return_beside_a_limit(run, node, period.start);
     let disagreement = disagreement(run, period.start).filter(|it| it.affected.contains(node));
     length(period).min(usual.max(disagreement.map_or(Duration::ZERO, |it| it.end - period.start)))
 }

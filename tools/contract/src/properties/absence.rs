@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use super::budget::has_used_up_budget;
 use crate::exceptions::{
-    admission_behind_a_bad_path, arbiter_wait, follows_an_override, is_removed_again, lossy_companion_wait,
-    merge_beside_a_bad_path, merge_promises_end, promises_end, stalled_host_wait,
+    admission_under_heavy_loss, after_overload, arbiter_wait, follows_an_overload, follows_an_override,
+    is_removed_again, lossy_companion_wait, merge_beside_heavy_loss, merge_promises_end, promises_end,
+    stalled_host_wait,
 };
 use crate::history::View;
 use crate::nodes::Nodes;
@@ -48,7 +49,8 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
             && promises_end(run, newcomers, loss.start) <= loss.start
             && !follows_an_override(run, &loss)
-            && !admission_behind_a_bad_path(run, before, &loss);
+            && !follows_an_overload(run, loss.start)
+            && !admission_under_heavy_loss(run, before, &loss);
         is_avoidable.then(|| {
             format!("node {node} loses quorum at {}, although nodes {newcomers} were reachable", seconds(loss.start))
         })
@@ -72,7 +74,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
             continue;
         };
         let wait = promise_wait(run, ring, node, period).max(stalled_host_wait(run, ring, node, period));
-        let contact = length(period) - wait;
+        let contact = length(&after_overload(run, period)).saturating_sub(wait);
         undisturbed += contact;
         total += contact;
         inquorate_time = if ring.quorate { Duration::ZERO } else { inquorate_time + contact };
@@ -90,7 +92,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
         let device = || arbiter_wait(run, node, period).max(arbiter_wait(run, member, period));
         let companion = || lossy_companion_wait(run, ring, node, &(period.end.saturating_sub(total)..period.end));
-        let third = || merge_beside_a_bad_path(run, ring, node, period.start);
+        let third = || merge_beside_heavy_loss(run, ring, node, period.start);
         if is_late && total > (bounds.back() + device() + companion()).max(third()) {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",

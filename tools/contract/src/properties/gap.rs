@@ -8,7 +8,9 @@
 //! own.
 
 use crate::bounds::Cause;
-use crate::exceptions::{abandoned_admission, fault_count, last_contact_under_loss, repairs_behind_a_limit};
+use crate::exceptions::{
+    abandoned_admission, after_overload, fault_count, last_contact_under_loss, merge_under_heavy_loss,
+};
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
 use crate::scenario::{Action, Step};
@@ -61,13 +63,14 @@ fn check_crash(run: &Run<'_>, step: &Step) -> Option<String> {
 
 fn check_gaps(run: &Run<'_>) -> Option<String> {
     let of_pair = |(sender, receiver): (usize, usize)| {
-        run.gaps(sender, receiver).into_iter().map(move |period| Gap { sender, receiver, period })
+        let periods = run.gaps(sender, receiver).into_iter().map(|period| after_overload(run, &period));
+        periods.map(move |period| Gap { sender, receiver, period })
     };
     let is_too_long = |gap: &Gap| {
         let allowed = gap.allowed(run);
         gap.period.end > allowed.end
             && gap.period.end > allowed.end + last_contact_under_loss(run, gap.receiver, &gap.period)
-            && gap.period.end > allowed.end + repairs_behind_a_limit(run, &gap.period)
+            && gap.period.end > allowed.end + merge_under_heavy_loss(run, gap.receiver, &gap.period)
             && gap.period.end > allowed.end + abandoned_admission(run, gap.receiver, &gap.period)
             && fault_count(run, &allowed) == 1
     };

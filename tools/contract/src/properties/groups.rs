@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::bounds::AT_ONCE;
-use crate::exceptions::{disagreement, either_end, is_interrupted_ring, parting_keeps_quorum, port_passes_for_a_link};
+use crate::exceptions::{disagreement, either_end, follows_an_overload, is_interrupted_ring, parting_keeps_quorum};
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Run};
 use crate::state::{Path, State};
@@ -21,7 +21,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
             are_on_one_side(run, witness, *node, *at)
                 && !has_restarted(run, witness, *node, *at)
                 && !is_interrupted_ring(run, witness, *node, *at)
-                && !port_passes_for_a_link(run, witness, *node, *at)
+                && !follows_an_overload(run, *at)
                 && disagreement(run, *at).is_none_or(|it| !it.affected.contains(*node))
                 && !parting_keeps_quorum(run, Nodes::from_iter([witness, *node]), *at)
         })?;

@@ -92,24 +92,22 @@ fn an_interrupted_ring_may_separate_two_members_once() {
 }
 
 #[test]
-fn an_overloaded_port_may_interrupt_a_ring_without_a_further_fault() {
-    let departure = |rate: u32| {
-        let mut story = Story::of(&format!("nodes 5; at 0: limit 5 to {rate} packets/s; end at 40"));
-        story.history.records[0].departures.push((time(39.0), 2));
-        story
+fn healthy_nodes_may_part_only_within_the_bound_of_a_gap_after_an_overload() {
+    let parts = |rate: u32, at: f64| {
+        let mut story = Story::of(&format!("nodes 3; at 0: limit 3 to {rate} packets/s; at 20: unlimit 3; end at 40"));
+        story.history.records[0].departures.push((time(at), 2));
+        story.violated().contains(&GroupsStayTogether)
     };
-    let next = |mut story: Story, missed_rings: u64, members: &[usize]| {
-        story.ring += 4 * missed_rings;
-        story.ring(39.0, members, true)
-    };
-    let parts = |story: Story| story.violated().contains(&GroupsStayTogether);
-    assert_eq!([15, 100].map(|rate| parts(next(departure(rate), 1, &[1, 2, 3, 4, 5]))), [false, true]);
-    assert_eq!([15, 100].map(|rate| parts(departure(rate))), [false, true], "the run ends before the next view");
-    let mut unfinished = departure(15);
-    unfinished.history.records[0].departures[0].0 = time(4.9);
-    assert!(parts(unfinished), "no view follows within 35 s");
-    assert!(parts(next(departure(15), 0, &[1, 2, 3, 4, 5])), "no ring was interrupted");
-    assert!(parts(next(departure(15), 1, &[1, 3, 4, 5])), "the next ring lacks node 2");
+    assert_eq!([20, 21].map(|rate| parts(rate, 10.0)), [false, true]);
+    assert_eq!([29.9, 30.2].map(|at| parts(20, at)), [false, true]);
+}
+
+#[test]
+fn an_overloaded_port_excuses_neither_two_quorate_sides_nor_a_removal_that_corosync_avoids() {
+    let start = Story::of("nodes 3; at 0: limit 1 to 15 packets/s; end at 40");
+    assert!(start.clone().ring(10.0, &[2, 3], true).ring(12.0, &[1], false).violated().contains(&OneQuorateSide));
+    let removal = start.clone().ring(10.0, &[3], false).ring(10.1, &[1, 2], true);
+    assert!(removal.beside(&start.stall(0.0, 8.0)).contains(&NoNeedlessLoss));
 }
 
 #[test]
@@ -153,18 +151,16 @@ fn after_an_override_a_ring_may_lose_quorum_for_a_moment_although_a_candidate_wa
 }
 
 #[test]
-fn a_ring_with_an_overloaded_or_lossy_member_may_lose_quorum_for_35_seconds_although_a_candidate_waits() {
+fn a_ring_with_an_overloaded_or_lossy_member_may_lose_quorum_although_a_candidate_waits() {
     let is_avoidable = |fault: &str, back: f64| {
         let start = Story::of(&format!("nodes 3; at 0: {fault}; end at 60"));
         let waiting = start.ring(8.0, &[3], false).ring(8.1, &[1, 2], true);
         let story = waiting.ring(20.0, &[1], false).ring(20.0, &[2], false).ring(back, &[2, 3], true);
         story.violated().contains(&Return)
     };
-    for (bad, milder) in [("limit 1 to 15 packets/s", "limit 1 to 21 packets/s"), ("lose 30% 1 - *", "lose 29% 1 - *")]
-    {
-        assert_eq!([54.9, 55.1].map(|back| is_avoidable(bad, back)), [false, true]);
-        assert!(is_avoidable(milder, 22.9));
-    }
+    assert_eq!([54.9, 55.1].map(|back| is_avoidable("lose 30% 1 - *", back)), [false, true]);
+    assert!(is_avoidable("lose 29% 1 - *", 22.9));
+    assert_eq!([20, 21].map(|rate| is_avoidable(&format!("limit 1 to {rate} packets/s"), 22.9)), [false, true]);
 }
 
 /// Node 2 has last reached node 4 at 14 s. Its promise ends at 25.39 s, and the return may take another 3 s.
@@ -237,13 +233,13 @@ fn a_gap_beside_a_lossy_node_may_end_shortly_before_its_removal() {
 }
 
 #[test]
-fn nodes_without_quorum_may_take_35_seconds_to_merge_beside_an_overloaded_port_or_heavy_loss() {
+fn nodes_without_quorum_may_merge_3_seconds_after_an_overload_and_take_35_seconds_beside_heavy_loss() {
     let merged = |fault: &str, at: f64| {
         let start = Story::of(&format!("nodes 3; at 0: {fault}; at 0: cut 2 - * for 9; end at 60"));
         let apart = start.ring(8.0, &[2], false).ring(8.0, &[1], false).ring(8.0, &[3], false);
-        apart.ring(at, &[2, 3], true).violated()
+        apart.ring(at, &[1, 2, 3], true).violated()
     };
-    assert_bound(Return, [43.9, 44.1], |at| merged("limit 1 to 20 packets/s", at));
+    assert_bound(Return, [52.9, 53.1], |at| merged("limit 1 to 20 packets/s; at 50: unlimit 1", at));
     assert_bound(Return, [11.9, 12.1], |at| merged("limit 1 to 21 packets/s", at));
     // The promises to the lossy node end at 16.53 s, and the bounds count from there.
     let lossy = |percent: u8, at: f64| merged(&format!("lose {percent}% 1 - 3; at 9: lose {percent}% 1 - 2"), at);
@@ -252,14 +248,15 @@ fn nodes_without_quorum_may_take_35_seconds_to_merge_beside_an_overloaded_port_o
 }
 
 #[test]
-fn with_a_shortened_timeout_an_overloaded_port_may_part_two_healthy_nodes_for_35_seconds() {
-    let parts = |setting: &str, rate: u32, back: f64| {
-        let start = Story::of(&format!("nodes 3; {setting}; at 0: limit 1 to {rate} packets/s; end at 60"));
-        let story = start.ring(10.0, &[3], false).ring(10.0, &[1, 2], true).ring(back, &[2, 3], true);
-        story.violated().contains(&GroupsStayTogether)
+fn only_a_ring_without_quorum_may_have_a_gap_of_35_seconds_beside_a_lossy_outsider() {
+    let is_too_long = |percent: u8, ring: &[usize], seconds: f64| {
+        let start = Story::of(&format!("nodes 3; at 0: lose {percent}% 1 - *; end at 70"));
+        let mut story = start.ring(8.0, &[1], false).ring(8.1, &[3], false).ring(8.1, ring, ring.len() > 1);
+        story.history.records[1].deliveries.retain(|(at, _)| *at <= time(20.0) || time(20.0 + seconds) <= *at);
+        story.violated().contains(&BoundedGap)
     };
-    assert_eq!([44.9, 45.1].map(|back| parts("failure_timeout 3", 15, back)), [false, true]);
-    assert!(parts("failure_timeout 3", 100, 12.0) && parts("links 1", 15, 12.0));
+    assert_eq!([35.0, 35.25].map(|seconds| is_too_long(30, &[2], seconds)), [false, true]);
+    assert!(is_too_long(29, &[2], 22.0) && is_too_long(30, &[2, 3], 22.0));
 }
 
 /// Node 2 resumes at 22 s. On corosync it reports nothing until it is back.
@@ -272,16 +269,16 @@ fn a_removed_node_is_out_even_while_it_reports_a_stale_quorum() {
     assert_eq!([32.9, 45.0].map(is_late), [false, true]);
 }
 
-/// Node 2 resumes at 22 s.
+/// Node 2 resumes at 22 s. Its return may be 3 s later than on corosync, and the bound of a gap is 10.03 s.
 #[test]
-fn a_return_may_be_35_seconds_later_than_on_corosync_only_beside_an_overloaded_third_node() {
+fn a_return_may_take_one_more_gap_than_on_corosync_only_beside_an_overloaded_third_node() {
     let is_late = |limit: &str, at: f64| {
         let start = Story::of(&format!("nodes 3; at 0: limit {limit} packets/s; at 12: pause 2 for 10; end at 70"));
         let removed = start.ring(20.0, &[1, 3], true).ring(22.0, &[2], false);
         let back = |at: f64| removed.clone().ring(at, &[1, 2, 3], true);
         back(at).beside(&back(23.0)).contains(&Return)
     };
-    assert_eq!([57.9, 58.5].map(|at| is_late("1 to 15", at)), [false, true]);
+    assert_eq!([35.9, 36.2].map(|at| is_late("1 to 15", at)), [false, true]);
     assert_eq!(["1 to 21", "2 to 15"].map(|limit| is_late(limit, 30.0)), [true, true]);
 }
 
@@ -325,11 +322,18 @@ fn a_single_cut_link_excuses_nothing_however_long_corosync_stalls() {
 
 /// Corosync sends each of three nodes at least 20.4 packets per second.
 #[test]
-fn a_gap_may_last_35_seconds_only_if_a_port_is_overloaded() {
+fn a_gap_may_last_35_seconds_or_as_long_as_on_corosync_only_if_a_port_is_overloaded() {
     let gap = |seconds| Story::named("packet-rate-is-too-low").stall(0.0, seconds);
     assert_bound(BoundedGap, [35.0, 35.25], |seconds| gap(seconds).beside(&gap(5.0)));
+    assert_bound(BoundedGap, [45.5, 45.75], |seconds| gap(seconds).beside(&gap(45.0)));
     let gap = |seconds| Story::of("nodes 3; at 0: limit 3 to 21 packets/s; end at 60").stall(0.0, seconds);
     assert_bound(BoundedGap, [10.0, 10.25], |seconds| gap(seconds).violated());
+}
+
+#[test]
+fn the_bound_of_a_gap_counts_from_the_end_of_an_overload() {
+    let start = Story::of("nodes 3; at 0: limit 3 to 10 packets/s; at 40: unlimit 3; end at 60");
+    assert_bound(BoundedGap, [50.0, 50.25], |end| start.clone().stall(0.0, end).violated());
 }
 
 #[test]

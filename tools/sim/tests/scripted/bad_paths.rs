@@ -1,6 +1,4 @@
-//! Nodes 2 and 3 are healthy, and must get a common quorum beside node 1, whose path is lossy or narrow.
-
-use std::time::Duration;
+//! Healthy nodes must get a common quorum and deliver again beside a node whose path is lossy or narrow.
 
 use evensong_contract::{judge_alone, parse, scenario_files, Engine, History, Nodes, Scenario, View};
 use evensong_sim::contract::Player;
@@ -28,15 +26,25 @@ fn median_return(steps: &str, start: f64, engine: Engine) -> f64 {
     times[24]
 }
 
-/// Plays a scenario file until second `end`. The files end early, because rare runs of both engines exceed any bound.
-fn prolonged(name: &str, end: u64, seed: u64) -> History {
+fn named(name: &str) -> Scenario {
     let file = scenario_files().into_iter().find(|file| file.ends_with(format!("{name}.txt"))).expect("it exists");
-    let short = parse(&std::fs::read_to_string(file).expect("it is readable")).expect("it is valid");
-    let scenario = Scenario::new(short.cluster, short.steps().to_vec(), Duration::from_secs(end));
+    parse(&std::fs::read_to_string(file).expect("it is readable")).expect("it is valid")
+}
+
+/// Plays a scenario file with a seed that needs its exception, and applies the checks of a single run.
+fn rare_run(name: &str, seed: u64) -> History {
+    let scenario = named(name);
     let history = play(&scenario, Engine::Evensong, seed);
     let violations = judge_alone(&scenario, Engine::Evensong, &history);
     assert!(violations.is_empty(), "{violations:?}");
     history
+}
+
+/// The longest time in seconds in which a node gets none of its own messages, in a run that lasts until second `end`.
+fn longest_gap(history: &History, node: usize, end: f64) -> f64 {
+    let own = history.records[node - 1].deliveries.iter().filter(|(_, sender)| *sender == node);
+    let times = Vec::from_iter(own.map(|(at, _)| at.as_secs_f64()).chain([end]));
+    times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max)
 }
 
 /// Asserts that node 3 loses quorum after second `start`, and has it together with node 2 within 35 s.
@@ -61,17 +69,36 @@ fn healthy_nodes_usually_get_quorum_within_3_s_although_a_lossy_node_outranks_th
 
 #[test]
 fn nodes_that_a_merge_with_a_lossy_node_keeps_apart_meet_within_35_s() {
-    let time = wait(&prolonged("merge-with-a-lossy-node-delays-another", 70, 32), 2, 22.0, unites);
+    let time = wait(&rare_run("merge-with-a-lossy-node-delays-another", 32), 2, 22.0, unites);
     assert!(time.is_some_and(|time| (3.0..=35.0).contains(&time)), "this seed must need the exception: {time:?}");
 }
 
 #[test]
-fn a_ring_whose_lossy_or_overloaded_member_delays_an_admission_has_quorum_again_within_35_s() {
-    assert_quorum_returns(&prolonged("merge-with-a-lossy-node-delays-another", 70, 136), 25.0);
-    assert_quorum_returns(&prolonged("limited-member-delays-an-admission", 70, 5), 25.0);
+fn a_ring_whose_lossy_member_delays_an_admission_has_quorum_again_within_35_s() {
+    assert_quorum_returns(&rare_run("merge-with-a-lossy-node-delays-another", 136), 25.0);
 }
 
 #[test]
-fn a_healthy_node_that_is_removed_for_an_overloaded_port_is_back_within_35_s() {
-    assert_quorum_returns(&prolonged("limited-port-passes-for-a-broken-link", 50, 75), 4.0);
+fn a_node_without_quorum_that_merges_with_a_lossy_one_delivers_again_within_35_s() {
+    let gap = longest_gap(&rare_run("merge-with-a-lossy-node-delays-another", 115), 2, 70.0);
+    assert!((20.0..=35.0).contains(&gap), "this seed must need the exception: {gap} s");
+}
+
+/// The port of node 5 passes most status requests, but not the bursts of a recovery. The others must give that node up
+/// instead of forming the same ring forever. corosync's long gaps are the reason why no fixed time is the bound here.
+#[test]
+fn an_overloaded_port_stalls_a_healthy_node_for_35_s_no_more_often_than_on_corosync() {
+    let scenario = named("limited-port-blocks-a-recovery");
+    let is_long = |engine, seed| longest_gap(&play(&scenario, engine, seed), 1, 90.0) > 35.0;
+    let count = |engine| (0..49).filter(|seed| is_long(engine, *seed)).count();
+    let [evensong, corosync] = [Engine::Evensong, Engine::Corosync].map(count);
+    assert!(corosync > 0 && evensong <= corosync, "{evensong} runs against {corosync}");
+}
+
+/// The comparison of the scenario files needs every run to be worse. A median also shows what happens in most runs.
+#[test]
+fn beside_an_overloaded_port_a_return_usually_takes_at_most_one_gap_longer_than_on_corosync() {
+    let steps = "at 4: limit 1 to 15 packets/s\nat 12: hang 2 for 10\nend at 60";
+    let [evensong, corosync] = [Engine::Evensong, Engine::Corosync].map(|engine| median_return(steps, 22.0, engine));
+    assert!(evensong.is_finite() && evensong <= corosync + 10.0, "{evensong} s against {corosync} s");
 }
