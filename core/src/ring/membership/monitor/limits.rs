@@ -104,8 +104,8 @@ impl Monitor {
             _ => Demand::Gather,
         };
         let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
-        if let Some(node) = self.weakest(limit, scene).filter(|_| guests.is_empty()) {
-            self.reject(node, Cause::StallLimit(waited), now, scene.outputs);
+        if let Some((node, stalled)) = self.weakest(limit, scene).filter(|_| guests.is_empty()) {
+            self.reject(node, Cause::StallLimit(stalled), now, scene.outputs);
             return None;
         }
         self.stalls.restart_wait(now);
@@ -153,17 +153,19 @@ impl Monitor {
         2 * stalled >= others.max(1) && self.can_spare(&[node], scene)
     }
 
-    /// The member to give up if the stall has lasted for twice the `limit`, so that a new ring has not helped. The same
-    /// members could then form rings forever: a path can pass most requests and yet drop the bursts of a recovery. Any
-    /// misses in this stall therefore count, and so do the votes of the candidates that a rescue would admit.
-    fn weakest(&self, limit: Span, scene: &Scene<'_>) -> Option<NodeId> {
+    /// The member to give up, and the length of the stall, if that is twice the `limit` so that a new ring has not
+    /// helped. The same members could then form rings forever: a path can pass most requests and yet drop the bursts of
+    /// a recovery. Any misses in this stall therefore count, and so do the votes of the candidates that a rescue would
+    /// admit. In a ring of two, nobody can tell which end is at fault, so either member may give up the other.
+    fn weakest(&self, limit: Span, scene: &Scene<'_>) -> Option<(NodeId, Span)> {
         let now = scene.env.now;
         let stall = self.stalls.current().filter(|stall| stall.is_chargeable() && stall.duration() >= limit * 2)?;
         let loss = |it: &Member| it.responses.loss() * u32::from(it.responses.has_missed_within(stall.duration(), now));
         let losses = self.leases.active().map(|(node, it)| (Span(loss(it).into()), node));
         let node = *verdict::outliers(losses.collect(), 4).first()?;
         let (stalled, others) = self.witnesses(node);
-        (2 * stalled >= others && scene.rule.is_majority(self.with_substitutes(node, scene))).then_some(node)
+        let is_majority = scene.rule.is_majority(self.with_substitutes(node, scene));
+        (2 * stalled >= others && is_majority).then_some((node, stall.duration()))
     }
 
     /// How many of the active members other than `node` report a stall, and how many such members there are.
