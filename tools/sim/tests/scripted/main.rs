@@ -11,6 +11,7 @@ mod link_choice;
 mod links;
 mod merges;
 mod partitions;
+mod pauses;
 mod prompt;
 mod readers;
 mod relay;
