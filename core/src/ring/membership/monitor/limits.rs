@@ -4,9 +4,11 @@
 //! length of a single stall. It is needed because no lease expires while the token still passes or all members answer
 //! status requests. A guest can be given up sooner, because the ring has quorum without it.
 
+use std::collections::BTreeSet;
+
 use evensong_proto::ids::NodeId;
 
-use super::{Monitor, Scene};
+use super::{Monitor, Scene, RECENTLY};
 use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::ring::env::log;
@@ -155,8 +157,8 @@ impl Monitor {
 
     /// The member to give up, and the length of the stall, if that is twice the `limit` so that a new ring has not
     /// helped. The same members could then form rings forever: a path can pass most requests and yet drop the bursts of
-    /// a recovery. Any misses in this stall therefore count, and so do the votes of the candidates that a rescue would
-    /// admit. In a ring of two, nobody can tell which end is at fault, so either member may give up the other.
+    /// a recovery. Any misses in this stall therefore count, and so do the votes of the nodes that wait to join or to
+    /// return. In a ring of two, nobody can tell which end is at fault, so either member may give up the other.
     fn weakest(&self, limit: Span, scene: &Scene<'_>) -> Option<(NodeId, Span)> {
         let now = scene.env.now;
         let stall = self.stalls.current().filter(|stall| stall.is_chargeable() && stall.duration() >= limit * 2)?;
@@ -164,8 +166,21 @@ impl Monitor {
         let losses = self.leases.active().map(|(node, it)| (Span(loss(it).into()), node));
         let node = *verdict::outliers(losses.collect(), 4).first()?;
         let (stalled, others) = self.witnesses(node);
-        let is_majority = scene.rule.is_majority(self.with_substitutes(node, scene));
-        (2 * stalled >= others && is_majority).then_some((node, stall.duration()))
+        let ring =
+            BTreeSet::from_iter([self.with_substitutes(node, scene), self.former_members_waiting(scene)].concat());
+        (2 * stalled >= others && scene.rule.is_majority(ring)).then_some((node, stall.duration()))
+    }
+
+    /// The rejected members that have settled on a ring of their own, and answer reliably. They cannot become
+    /// candidates before the change that removes them is complete.
+    fn former_members_waiting(&self, scene: &Scene<'_>) -> Vec<NodeId> {
+        let mut nodes = self.leases.nodes(|it| it.rejected.is_some() && it.flags & flag::SETTLED != 0);
+        nodes.retain(|node| {
+            let contact = scene.peers[*node].contact;
+            scene.env.now.since(contact.answered) <= RECENTLY + contact.delay()
+                && self.leases.terms.is_some_and(|terms| !contact.keeps_losing(terms))
+        });
+        nodes
     }
 
     /// How many of the active members other than `node` report a stall, and how many such members there are.
