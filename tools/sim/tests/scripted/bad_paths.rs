@@ -75,7 +75,7 @@ fn nodes_that_a_merge_with_a_lossy_node_keeps_apart_meet_within_35_s() {
 
 #[test]
 fn a_ring_whose_lossy_member_delays_an_admission_has_quorum_again_within_35_s() {
-    assert_quorum_returns(&rare_run("merge-with-a-lossy-node-delays-another", 136), 25.0);
+    assert_quorum_returns(&rare_run("merge-with-a-lossy-node-delays-another", 309), 25.0);
 }
 
 #[test]
@@ -93,6 +93,50 @@ fn an_overloaded_port_stalls_a_healthy_node_for_35_s_no_more_often_than_on_coros
     let count = |engine| (0..49).filter(|seed| is_long(engine, *seed)).count();
     let [evensong, corosync] = [Engine::Evensong, Engine::Corosync].map(count);
     assert!(corosync > 0 && evensong <= corosync, "{evensong} runs against {corosync}");
+}
+
+/// The longest time in seconds in which a node gets none of its own messages in a quorate ring, until second `end`.
+fn longest_outage(history: &History, node: usize, end: f64) -> f64 {
+    let mut history = history.clone();
+    let record = &mut history.records[node - 1];
+    record.deliveries.retain(|(at, _)| record.views.iter().rfind(|view| view.at <= *at).is_some_and(|it| it.quorate));
+    longest_gap(&history, node, end)
+}
+
+/// While node 2 is away, the ring needs the vote of node 1, whose port is overloaded. Node 3 must get the vote of node 2
+/// instead when that is back, although node 1 competes for it. The two counts are random, so they may differ by two
+/// standard deviations.
+#[test]
+fn a_healthy_node_beside_an_overloaded_one_lacks_service_for_35_s_no_more_often_than_on_corosync() {
+    let faults = ["at 12: hang 2 for 10", "at 10: stop 2\nat 14: start 2"];
+    let schedule = |rate, fault| format!("nodes 3\nat 4: limit 1 to {rate} packets/s\n{fault}\nend at 120");
+    let scenarios = [8, 10, 12, 15].map(|rate| faults.map(|it| parse(&schedule(rate, it)).expect("it is valid")));
+    let count = |engine| {
+        let runs = scenarios.iter().flatten().flat_map(|scenario| (0..40).map(move |seed| (scenario, seed)));
+        runs.filter(|(scenario, seed)| longest_outage(&play(scenario, engine, *seed), 3, 120.0) > 35.0).count() as f64
+    };
+    let [evensong, corosync] = [Engine::Evensong, Engine::Corosync].map(count);
+    assert!(evensong <= corosync + 2.0 * (evensong + corosync).sqrt(), "{evensong} runs against {corosync}");
+}
+
+/// Node 2 is cut off, and reaches only the candidate. Nodes 1 and 3 need that vote, although their path to it is lossy.
+#[test]
+fn a_ring_leaves_no_lossy_candidate_to_a_node_that_it_does_not_help() {
+    let steps = "at 0: stop 4\nat 2: lose 30% 1 - 4\nat 3: cut 2 - 1,3 for 9.8\nat 5: start 4\nend at 40";
+    let scenario = parse(&format!("nodes 4\n{steps}")).expect("it is valid");
+    let loses = |seed: &u64| wait(&play(&scenario, Engine::Evensong, *seed), 3, 0.0, |it| !it.quorate).is_some();
+    let count = (0..21).filter(loses).count();
+    assert!(count <= 10, "most runs must keep quorum, but {count} of 21 lose it");
+}
+
+/// With the device, the cut-off node 4 and the candidate could be quorate too. That would remove two nodes for one.
+#[test]
+fn a_cut_off_node_usually_does_not_take_the_candidate_from_a_majority() {
+    let steps = "at 0: stop 1\nat 2: lose 20% 1 - 2 for 12\nat 3: cut 4 - 2,3\nat 5: start 1\nend at 60";
+    let scenario = parse(&format!("nodes 4\ndevice sync_timeout 30\n{steps}")).expect("it is valid");
+    let is_out = |seed: &u64| longest_outage(&play(&scenario, Engine::Evensong, *seed), 3, 60.0) > 35.0;
+    let count = (0..21).filter(is_out).count();
+    assert!(count <= 5, "node 3 stays out in {count} of 21 runs");
 }
 
 /// The comparison of the scenario files needs every run to be worse. A median also shows what happens in most runs.

@@ -41,7 +41,7 @@ impl Membership {
         let is_free = |node: &NodeId| {
             !self.watches(*node) && (is_viable || !self.peers[*node].candidacy.says(flag::QUORATE, env.now))
         };
-        let guests = candidates.into_iter().filter(is_free);
+        let guests = candidates.into_iter().filter(|node| is_free(node) && !self.leaves_to_a_rival(*node, env));
         let members = union(&Vec::from_iter(guests), &hosts);
         // After the threshold has been lowered, only former members are known not to raise it again.
         let keeps_threshold = self.rule.counts_absent_nodes() || members.iter().all(|node| self.members.contains(node));
@@ -59,6 +59,19 @@ impl Membership {
         let awaits_companion = keeps_rings_whole && !companions.all(|node| members.contains(node));
         (hosts.first() == Some(&env.me) && suffices && !awaits_former && !awaits_companion)
             .then(|| self.propose_merge(members, env))
+    }
+
+    /// Whether a `candidate` is left to a rejected member, because this node's own port seems to be at fault. When a
+    /// ring of two parts although packets still pass, both nodes try a rescue with the same candidate. If the one whose
+    /// path to it keeps losing won, the new ring would stall like the old one, and keep the healthy node out.
+    fn leaves_to_a_rival(&self, candidate: NodeId, &Env { me, now, .. }: &Env) -> bool {
+        let (leases, peer) = (&self.monitor.leases, &self.peers[candidate]);
+        let Some(terms) = leases.terms.filter(|terms| peer.contact.keeps_losing(*terms)) else { return false };
+        let is_heard =
+            |rival: NodeId| self.peers[rival].contact.heard.is_some_and(|at| now.since(at) < terms.timeout / 2);
+        let can_take_it = |rival: NodeId| peer.candidacy.reaches(rival) && self.rule.is_majority([rival, candidate]);
+        let mut rivals = leases.nodes(|it| it.rejected.is_some() && !it.has_exited()).into_iter();
+        self.remaining(me) == [me] && rivals.any(|rival| rival != candidate && is_heard(rival) && can_take_it(rival))
     }
 
     /// Tries a rescue once more when the members have agreed on a ring without a majority. Unless former members have
@@ -90,15 +103,22 @@ impl Membership {
     }
 
     /// Whether promises to the lost members still hold back a join for the rescue: this node's own, or that of a member
-    /// whose status says that it takes part. The guests' time to agree begins only afterwards. Once this node's lease
-    /// has ended, the wait saves no quorum, and its clients need a working ring instead.
+    /// or guest whose status says that it takes part. The time to agree begins only afterwards. A guest is awaited for
+    /// at most half of the failure timeout, and only for a majority: a smaller ring must not take it from a larger one.
+    /// Once this node's lease has ended, the wait saves no quorum, and its clients need a working ring instead.
     pub(super) fn rescue_awaits_promises(&self, &Env { me, now, .. }: &Env) -> bool {
         let leases = &self.monitor.leases;
-        let takes_part = |node: NodeId| leases.get(node).is_some_and(|it| it.flags & flag::READY != 0);
-        let mut members = self.round.awaited(me).filter(|node| leases.is_active(*node));
+        let merge = self.admission.merge.as_ref().filter(|it| self.rule.is_majority(it.members.iter().copied()));
+        let awaits_guests =
+            merge.zip(leases.terms).is_some_and(|(merge, terms)| now.since(merge.began) < terms.timeout / 2);
+        let says = |node: NodeId, flag: u16| self.peers[node].candidacy.says(flag, now);
+        let takes_part = |node: NodeId| match leases.get(node).filter(|_| leases.is_active(node)) {
+            Some(member) => member.flags & flag::READY != 0,
+            None => awaits_guests && says(node, flag::READY) && !says(node, flag::SETTLED),
+        };
         self.state == State::Gather
             && leases.has_rejected()
-            && (self.round.permitted().is_none() || members.any(takes_part))
+            && (self.round.permitted().is_none() || self.round.awaited(me).any(takes_part))
             && leases.expiry(me, &self.rule).is_some_and(|expiry| expiry > now)
     }
 
