@@ -337,7 +337,7 @@ pub(crate) fn abandoned_admission(run: &Run<'_>, receiver: usize, gap: &Period) 
     wait * u32::from(has_abandoned_a_ring && has_heavy_loss(run, outside, before.members, gap))
 }
 
-/// What a split may cost if it ends during the membership change that it has caused, and a node is paused then.
+/// What it may cost if the nodes cannot agree on who has been silent, because some of them were paused meanwhile.
 pub(crate) struct Disagreement {
     /// The nodes that may be removed.
     pub(crate) removable: Nodes,
@@ -347,13 +347,47 @@ pub(crate) struct Disagreement {
     pub(crate) end: Duration,
 }
 
-/// Finds such a split at `time`. The paused node has been silent for *F* for one side but not for the other, and cannot
-/// tell them its own choice, so they can choose differently. A side that has quorum without the paused node must be
-/// left alone. If some node has reached both sides, no side is certain to win, as on corosync, and only that node is
-/// safe from removal. Nothing is excused unless all nodes are together within the bound of a gap after the pause.
+/// The disagreement that applies at `time`, if any.
+pub(crate) fn disagreement(run: &Run<'_>, time: Duration) -> Option<Disagreement> {
+    pause_as_a_split_ends(run, time).or_else(|| pauses_by_turns(run, time))
+}
+
+/// The periods in which pauses of several nodes follow each other without a break, so that the ring stalls for about
+/// *F* or longer although no single pause does.
+pub(crate) fn turns(run: &Run<'_>) -> Vec<Period> {
+    let is_long = |period: &Period| length(period) + AT_ONCE >= run.bounds(period.start).failure;
+    let has_long_pause = |period: &Period| {
+        let pauses = |node: usize| run.conditions.spans(period.clone(), move |state| state.is_paused(node));
+        run.cluster.all().iter().flat_map(pauses).any(|pause| is_long(&pause))
+    };
+    let has_pause = |state: &State| run.cluster.all().iter().any(|node| state.is_paused(node));
+    run.conditions.spans(run.whole(), has_pause).into_iter().filter(|it| is_long(it) && !has_long_pause(it)).collect()
+}
+
+/// Finds `turns` that have stalled the ring for *F* at `time`. The timeout has then expired, but no node has caused that
+/// alone, so any of the pausing ones may go. A node that resumes gives the others more time, because it cannot tell its
+/// own pause from a slow path. The rest may therefore lose quorum if it has too few votes. The property "return" checks
+/// that all nodes are together at the end.
+///
+/// Scenarios: `two-of-three-pause-by-turns`, `two-of-five-pause-by-turns`.
+pub(crate) fn pauses_by_turns(run: &Run<'_>, time: Duration) -> Option<Disagreement> {
+    let (all, bounds) = (run.cluster.all(), run.bounds(time));
+    let period = turns(run).into_iter().rfind(|it| it.start + bounds.failure <= time + AT_ONCE)?;
+    let (states, end) = (run.conditions.during(period.clone()), period.end + bounds.gap(Cause::Silence));
+    let removable: Nodes = all.iter().filter(|node| states.iter().any(|state| state.is_paused(*node))).collect();
+    let state = run.conditions.at(period.start);
+    let affected = if state.has_quorum((state.running() & all) - removable, false) { removable } else { all };
+    (time < end).then_some(Disagreement { removable, affected, end })
+}
+
+/// Finds a split at `time` that ends during the membership change that it has caused, while a node is paused. That node
+/// has been silent for *F* for one side but not for the other, and cannot tell them its own choice, so they can choose
+/// differently. A side that has quorum without the paused node must be left alone. If some node has reached both sides,
+/// no side is certain to win, as on corosync, and only that node is safe from removal. Nothing is excused unless all
+/// nodes are together within the bound of a gap after the pause.
 ///
 /// Scenarios: `pause-as-a-split-ends`, `pause-as-a-partial-split-ends`.
-pub(crate) fn disagreement(run: &Run<'_>, time: Duration) -> Option<Disagreement> {
+fn pause_as_a_split_ends(run: &Run<'_>, time: Duration) -> Option<Disagreement> {
     let (all, failure) = (run.cluster.all(), run.cluster.failure());
     all.pairs().find_map(|(paused, other)| {
         let is_cut = |state: &State| state.loss_between(paused, other) == 100;

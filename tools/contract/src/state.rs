@@ -191,6 +191,11 @@ impl State {
         self.has_daemon(node) && !self.runs(node)
     }
 
+    /// Whether the node's whole host is frozen, and not only its daemon.
+    pub(crate) fn is_paused(&self, node: usize) -> bool {
+        matches!(self.health(node), Health::Paused | Health::Suspended)
+    }
+
     /// When the node's present daemon was started.
     pub(crate) fn started(&self, node: usize) -> Option<Duration> {
         self.has_daemon(node).then(|| self.hosts[node - 1].started)

@@ -7,10 +7,11 @@
 use std::time::Duration;
 
 use super::budget::has_used_up_budget;
+use crate::bounds::Cause;
 use crate::exceptions::{
     admission_under_heavy_loss, after_overload, arbiter_wait, follows_an_overload, follows_an_override,
-    is_removed_again, lossy_companion_wait, merge_beside_heavy_loss, merge_promises_end, promises_end,
-    stalled_host_wait,
+    is_removed_again, lossy_companion_wait, merge_beside_heavy_loss, merge_promises_end, pauses_by_turns, promises_end,
+    stalled_host_wait, turns,
 };
 use crate::history::View;
 use crate::nodes::Nodes;
@@ -22,6 +23,18 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     let late = pairs.find_map(|(member, node)| check_pair(run, &periods, member, node));
     late.or_else(|| run.cluster.all().iter().find_map(|node| check_quorum(run, node)))
         .or_else(|| run.overrides().find_map(|(at, node)| check_override(run, node, at)))
+        .or_else(|| turns(run).iter().find_map(|period| check_turns(run, period.end)))
+}
+
+/// Checks that all nodes are together within the bound of a gap after the last of the pauses by turns has ended, unless
+/// there is a further fault.
+fn check_turns(run: &Run<'_>, end: Duration) -> Option<String> {
+    let (all, due) = (run.cluster.all(), end + run.bounds(end).gap(Cause::Silence));
+    let faults = run.conditions.spans(end..due, |state| !state.in_contact(all) || !state.has_quorum(all, false));
+    let is_out = |node: &usize| run.view_at(*node, due).is_none_or(|view| !view.quorate || view.members != all);
+    let may_wait = all.iter().any(|node| has_used_up_budget(run, node, due));
+    let node = all.iter().find(is_out).filter(|_| due < run.scenario.end() && faults.is_empty() && !may_wait)?;
+    Some(format!("node {node} is not with all others at {}, after the last pause at {}", seconds(due), seconds(end)))
 }
 
 /// Checks that an override gives quorum at once to a ring that is undisturbed and then has the votes.
@@ -74,7 +87,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
             continue;
         };
         let wait = promise_wait(run, ring, node, period).max(stalled_host_wait(run, ring, node, period));
-        let contact = length(&after_overload(run, period)).saturating_sub(wait);
+        let contact = length(&after_overload(run, period)).saturating_sub(wait.max(turn_wait(run, node, period)));
         undisturbed += contact;
         total += contact;
         inquorate_time = if ring.quorate { Duration::ZERO } else { inquorate_time + contact };
@@ -124,4 +137,12 @@ fn promise_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Dur
         true => Duration::ZERO,
         false => overlap(period, &(Duration::ZERO..merge_promises_end(run, nodes, period.start))),
     }
+}
+
+/// The part of `period` in which `node` has resumed, but may be waiting for another node that pauses by turns with it.
+/// Only the timeout may part the two.
+fn turn_wait(run: &Run<'_>, node: usize, period: &Period) -> Duration {
+    let Some(pausing) = pauses_by_turns(run, period.start).map(|it| it.removable) else { return Duration::ZERO };
+    let state = run.conditions.at(period.start);
+    length(period) * u32::from(pausing.contains(node) && pausing.iter().any(|other| state.is_paused(other)))
 }

@@ -429,6 +429,46 @@ fn a_pause_as_a_partial_split_ends_removes_no_node_that_has_reached_both_sides()
     assert_eq!([loses(&[3], &[2, 4, 6, 7]), loses(&[2], &[3, 4, 6, 7])], [false, true]);
 }
 
+/// The first pause begins at 2 s.
+#[test]
+fn pauses_by_turns_may_cost_quorum_only_once_they_have_stalled_the_ring_for_the_timeout() {
+    let loses = |pauses: &str, at: f64| {
+        let start = Story::of(&format!("nodes 3; {pauses}; end at 40"));
+        let apart = start.clone().ring(at, &[1], false).ring(at, &[2], false).ring(at, &[3], false);
+        apart.ring(at + 3.0, &[1, 2, 3], true).beside(&start).contains(&NoNeedlessLoss)
+    };
+    assert_eq!([9.5, 9.6].map(|at| loses("at 2: pause 2 for 5; at 6.5: pause 3 for 5", at)), [true, false]);
+    assert!(loses("at 2: pause 2 for 5; at 7.1: pause 3 for 5", 10.5), "the ring has had a break");
+    assert!(loses("at 2: pause 2 for 5; at 3: pause 3 for 8", 10.5), "one pause is as long as the timeout");
+    assert!(loses("at 2: hang 2 for 5; at 6.5: hang 3 for 5", 10.5), "the hosts still answer");
+}
+
+#[test]
+fn pauses_by_turns_excuse_nothing_among_nodes_that_have_quorum_without_the_pausing_ones() {
+    let start = Story::of("nodes 5; at 2: pause 2 for 7; at 8: pause 3 for 7; end at 40");
+    let loses = |gone: &[usize], rest: &[usize]| {
+        let story = start.clone().ring(13.0, gone, false).ring(13.1, rest, true).ring(15.5, &[1, 2, 3, 4, 5], true);
+        story.beside(&start).contains(&NoNeedlessLoss)
+    };
+    assert_eq!([loses(&[2, 3], &[1, 4, 5]), loses(&[1, 3], &[2, 4, 5])], [false, true]);
+}
+
+/// The last pause ends at 21.9 s, and node 2 runs from 18.8 s on.
+#[test]
+fn a_resumed_node_may_wait_only_until_the_other_one_of_the_turns_has_resumed() {
+    let apart = Story::named("two-of-five-pause-by-turns").ring(13.0, &[2, 3], false).ring(13.1, &[1, 4, 5], true);
+    assert_bound(Return, [24.8, 25.0], |at| apart.clone().ring(at, &[1, 2, 3, 4, 5], true).violated());
+}
+
+/// The last pause ends at 31 s. Node 3 is removed twice, which would otherwise excuse a later return.
+#[test]
+fn all_nodes_must_be_together_within_the_bound_of_a_gap_after_pauses_by_turns() {
+    let start = Story::of("nodes 3; at 0: cut 3 - * for 10; at 20: pause 2 for 6; at 25: pause 3 for 6; end at 60");
+    let out = |story: Story, at: f64| story.ring(at, &[3], false).ring(at + 0.1, &[1, 2], true);
+    let removed = out(out(start, 8.0).ring(10.5, &[1, 2, 3], true), 28.1);
+    assert_bound(Return, [41.0, 41.1], |at| removed.clone().ring(at, &[1, 2, 3], true).violated());
+}
+
 /// The gap begins at 10 s.
 #[test]
 fn an_abandoned_ring_excuses_a_gap_of_35_seconds_or_a_tenth_more_than_a_long_timeout() {
