@@ -62,8 +62,11 @@ impl Membership {
     }
 
     /// Whether a `candidate` is left to a rejected member, because this node's own port seems to be at fault. When a
-    /// ring of two parts although packets still pass, both nodes try a rescue with the same candidate. If the one whose
-    /// path to it keeps losing won, the new ring would stall like the old one, and keep the healthy node out.
+    /// ring of two nodes splits although packets still pass, both try a rescue with the same candidate. If the one
+    /// whose path to it keeps losing won, the new ring would stall like the old one, and keep the healthy node out.
+    ///
+    /// Rank cannot decide this, because the faulty node ranks higher whenever it has the lower ID. `rivals_come_first`
+    /// uses rank for another question: whether the last try may interrupt a merge that the other side has begun.
     fn leaves_to_a_rival(&self, candidate: NodeId, &Env { me, now, .. }: &Env) -> bool {
         let (leases, peer) = (&self.monitor.leases, &self.peers[candidate]);
         let Some(terms) = leases.terms.filter(|terms| peer.contact.keeps_losing(*terms)) else { return false };

@@ -172,7 +172,9 @@ impl Monitor {
     }
 
     /// The rejected members that have settled on a ring of their own, and answer reliably. They cannot become
-    /// candidates before the change that removes them is complete.
+    /// candidates before the change that removes them is complete. In a stall, they get a request in every tick, and
+    /// at least in every ninth unless their path keeps losing. `RECENTLY` covers that whatever the timeouts are,
+    /// because a tick has a fixed maximum.
     fn former_members_waiting(&self, scene: &Scene<'_>) -> Vec<NodeId> {
         let mut nodes = self.leases.nodes(|it| it.rejected.is_some() && it.flags & flag::SETTLED != 0);
         nodes.retain(|node| {
