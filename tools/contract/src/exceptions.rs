@@ -364,20 +364,28 @@ pub(crate) fn turns(run: &Run<'_>) -> Vec<Period> {
     run.conditions.spans(run.whole(), has_pause).into_iter().filter(|it| is_long(it) && !has_long_pause(it)).collect()
 }
 
-/// Finds `turns` that have stalled the ring for *F* at `time`. The timeout has then expired, but no node has caused that
-/// alone, so any of the pausing ones may go. A node that resumes gives the others more time, because it cannot tell its
-/// own pause from a slow path. The rest may therefore lose quorum if it has too few votes. The property "return" checks
-/// that all nodes are together at the end.
+/// The `turns` that have stalled the ring for *F* at `time`, and the nodes that pause in them. They count until the
+/// bound of a gap after the last pause.
+pub(crate) fn expired_turns(run: &Run<'_>, time: Duration) -> Option<(Period, Nodes)> {
+    let bounds = run.bounds(time);
+    let turns = turns(run).into_iter().rfind(|it| it.start + bounds.failure <= time + AT_ONCE)?;
+    let states = run.conditions.during(turns.clone());
+    let pausing = run.cluster.all().iter().filter(|node| states.iter().any(|state| state.is_paused(*node))).collect();
+    let period = turns.start..turns.end + bounds.gap(Cause::Silence);
+    (time < period.end).then_some((period, pausing))
+}
+
+/// What `expired_turns` may cost. The timeout has expired, but no node has caused that alone, so any of the pausing
+/// ones may go. A node that resumes gives the others more time, because it cannot tell its own pause from a slow path.
+/// If the rest has too few votes, it may therefore lose quorum, and the pausing nodes may get quorum without it when
+/// they resume. The property "return" checks that all nodes are together at the end.
 ///
-/// Scenarios: `two-of-three-pause-by-turns`, `two-of-five-pause-by-turns`.
-pub(crate) fn pauses_by_turns(run: &Run<'_>, time: Duration) -> Option<Disagreement> {
-    let (all, bounds) = (run.cluster.all(), run.bounds(time));
-    let period = turns(run).into_iter().rfind(|it| it.start + bounds.failure <= time + AT_ONCE)?;
-    let (states, end) = (run.conditions.during(period.clone()), period.end + bounds.gap(Cause::Silence));
-    let removable: Nodes = all.iter().filter(|node| states.iter().any(|state| state.is_paused(*node))).collect();
-    let state = run.conditions.at(period.start);
-    let affected = if state.has_quorum((state.running() & all) - removable, false) { removable } else { all };
-    (time < end).then_some(Disagreement { removable, affected, end })
+/// Scenarios: `two-of-three-pause-by-turns`, `two-of-five-pause-by-turns`, `pauses-by-turns-remove-the-healthy-node`.
+fn pauses_by_turns(run: &Run<'_>, time: Duration) -> Option<Disagreement> {
+    let (period, pausing) = expired_turns(run, time)?;
+    let (all, state) = (run.cluster.all(), run.conditions.at(period.start));
+    let affected = if state.has_quorum((state.running() & all) - pausing, false) { pausing } else { all };
+    Some(Disagreement { removable: affected, affected, end: period.end })
 }
 
 /// Finds a split at `time` that ends during the membership change that it has caused, while a node is paused. That node

@@ -9,8 +9,8 @@ use std::time::Duration;
 use super::budget::has_used_up_budget;
 use crate::bounds::Cause;
 use crate::exceptions::{
-    admission_under_heavy_loss, after_overload, arbiter_wait, follows_an_overload, follows_an_override,
-    is_removed_again, lossy_companion_wait, merge_beside_heavy_loss, merge_promises_end, pauses_by_turns, promises_end,
+    admission_under_heavy_loss, after_overload, arbiter_wait, expired_turns, follows_an_overload, follows_an_override,
+    is_removed_again, lossy_companion_wait, merge_beside_heavy_loss, merge_promises_end, promises_end,
     stalled_host_wait, turns,
 };
 use crate::history::View;
@@ -142,7 +142,7 @@ fn promise_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Dur
 /// The part of `period` in which `node` has resumed, but may be waiting for another node that pauses by turns with it.
 /// Only the timeout may part the two.
 fn turn_wait(run: &Run<'_>, node: usize, period: &Period) -> Duration {
-    let Some(pausing) = pauses_by_turns(run, period.start).map(|it| it.removable) else { return Duration::ZERO };
+    let Some((_, pausing)) = expired_turns(run, period.start) else { return Duration::ZERO };
     let state = run.conditions.at(period.start);
     length(period) * u32::from(pausing.contains(node) && pausing.iter().any(|other| state.is_paused(other)))
 }

@@ -453,6 +453,16 @@ fn pauses_by_turns_excuse_nothing_among_nodes_that_have_quorum_without_the_pausi
     assert_eq!([loses(&[2, 3], &[1, 4, 5]), loses(&[1, 3], &[2, 4, 5])], [false, true]);
 }
 
+/// The turns last from 2 s to 11.5 s, so the bound of a gap ends at 21.55 s.
+#[test]
+fn a_majority_that_has_paused_by_turns_may_remove_the_rest_only_until_the_bound_of_a_gap() {
+    let start = Story::of("nodes 3; at 2: pause 2 for 5; at 6.5: pause 3 for 5; end at 40");
+    assert_bound(NoNeedlessLoss, [21.3, 21.6], |at| {
+        let removal = start.clone().ring(at, &[1], false).ring(at + 0.1, &[2, 3], true);
+        removal.ring(at + 0.2, &[1, 2, 3], true).beside(&start)
+    });
+}
+
 /// The last pause ends at 21.9 s, and node 2 runs from 18.8 s on.
 #[test]
 fn a_resumed_node_may_wait_only_until_the_other_one_of_the_turns_has_resumed() {
