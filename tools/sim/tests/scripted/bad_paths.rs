@@ -103,40 +103,65 @@ fn longest_outage(history: &History, node: usize, end: f64) -> f64 {
     longest_gap(&history, node, end)
 }
 
-/// While node 2 is away, the ring needs the vote of node 1, whose port is overloaded. Node 3 must get the vote of node 2
-/// instead when that is back, although node 1 competes for it. The two counts are random, so they may differ by two
-/// standard deviations.
+/// In how many runs of the `schedules` the result `is_bad`, on evensong and on corosync's stand-in.
+fn count_bad_runs(schedules: &[String], seeds: u64, is_bad: impl Fn(&History) -> bool) -> [usize; 2] {
+    let scenarios = Vec::from_iter(schedules.iter().map(|it| parse(it).expect("it is valid")));
+    [Engine::Evensong, Engine::Corosync].map(|engine| {
+        let runs = scenarios.iter().flat_map(|scenario| (0..seeds).map(move |seed| play(scenario, engine, seed)));
+        runs.filter(&is_bad).count()
+    })
+}
+
+/// Both counts are random, so they may differ by two standard deviations.
+#[track_caller]
+fn assert_not_significantly_more([evensong, corosync]: [usize; 2]) {
+    let deviation = ((evensong + corosync) as f64).sqrt();
+    assert!(evensong as f64 <= corosync as f64 + 2.0 * deviation, "{evensong} runs against {corosync}");
+}
+
+/// While node 2 is away, the ring needs the vote of node 1, whose port is overloaded. Node 3 must get the vote of
+/// node 2 instead when that is back, although node 1 competes for it.
 #[test]
 fn a_healthy_node_beside_an_overloaded_one_lacks_service_for_35_s_no_more_often_than_on_corosync() {
     let faults = ["at 12: hang 2 for 10", "at 10: stop 2\nat 14: start 2"];
     let schedule = |rate, fault| format!("nodes 3\nat 4: limit 1 to {rate} packets/s\n{fault}\nend at 120");
-    let scenarios = [8, 10, 12, 15].map(|rate| faults.map(|it| parse(&schedule(rate, it)).expect("it is valid")));
-    let count = |engine| {
-        let runs = scenarios.iter().flatten().flat_map(|scenario| (0..40).map(move |seed| (scenario, seed)));
-        runs.filter(|(scenario, seed)| longest_outage(&play(scenario, engine, *seed), 3, 120.0) > 35.0).count() as f64
-    };
-    let [evensong, corosync] = [Engine::Evensong, Engine::Corosync].map(count);
-    assert!(evensong <= corosync + 2.0 * (evensong + corosync).sqrt(), "{evensong} runs against {corosync}");
+    let schedules = [8, 10, 12, 15].map(|rate| faults.map(|fault| schedule(rate, fault))).concat();
+    assert_not_significantly_more(count_bad_runs(&schedules, 40, |run| longest_outage(run, 3, 120.0) > 35.0));
+}
+
+/// Node 2 was rejected for its hang, and cannot be a candidate while node 1 keeps that change from completing. Node 3
+/// must count its vote all the same. Proxmox HA resets a node after 50 s without service.
+#[test]
+fn a_resumed_node_ends_the_stall_beside_an_overloaded_port_although_the_paths_have_jitter() {
+    let steps = "at 0: delay 0.005 to 0.1 * - *\nat 4: limit 1 to 10 packets/s\nat 12: hang 2 for 10\nend at 120";
+    let is_reset = |run: &History| longest_outage(run, 3, 120.0) > 50.0;
+    assert_not_significantly_more(count_bad_runs(&[format!("nodes 3\n{steps}")], 30, is_reset));
+}
+
+/// A long timeout must not make the answers of node 2 so rare that its vote no longer counts.
+#[test]
+fn a_resumed_node_ends_the_stall_beside_an_overloaded_port_with_a_long_token_timeout() {
+    let steps = "at 4: limit 1 to 5 packets/s\nat 12: hang 2 for 80\nend at 500";
+    let never_serves_again = |run: &History| longest_outage(run, 3, 500.0) >= 500.0 - 12.0;
+    assert_eq!(count_bad_runs(&[format!("nodes 3\ntoken 30\n{steps}")], 10, never_serves_again), [0, 0]);
 }
 
 /// Node 2 is cut off, and reaches only the candidate. Nodes 1 and 3 need that vote, although their path to it is lossy.
 #[test]
 fn a_ring_leaves_no_lossy_candidate_to_a_node_that_it_does_not_help() {
     let steps = "at 0: stop 4\nat 2: lose 30% 1 - 4\nat 3: cut 2 - 1,3 for 9.8\nat 5: start 4\nend at 40";
-    let scenario = parse(&format!("nodes 4\n{steps}")).expect("it is valid");
-    let loses = |seed: &u64| wait(&play(&scenario, Engine::Evensong, *seed), 3, 0.0, |it| !it.quorate).is_some();
-    let count = (0..21).filter(loses).count();
-    assert!(count <= 10, "most runs must keep quorum, but {count} of 21 lose it");
+    let loses_quorum = |run: &History| wait(run, 3, 0.0, |view| !view.quorate).is_some();
+    let [evensong, corosync] = count_bad_runs(&[format!("nodes 4\n{steps}")], 21, loses_quorum);
+    assert!(evensong <= corosync, "{evensong} runs against {corosync}");
 }
 
 /// With the device, the cut-off node 4 and the candidate could be quorate too. That would remove two nodes for one.
 #[test]
 fn a_cut_off_node_usually_does_not_take_the_candidate_from_a_majority() {
     let steps = "at 0: stop 1\nat 2: lose 20% 1 - 2 for 12\nat 3: cut 4 - 2,3\nat 5: start 1\nend at 60";
-    let scenario = parse(&format!("nodes 4\ndevice sync_timeout 30\n{steps}")).expect("it is valid");
-    let is_out = |seed: &u64| longest_outage(&play(&scenario, Engine::Evensong, *seed), 3, 60.0) > 35.0;
-    let count = (0..21).filter(is_out).count();
-    assert!(count <= 5, "node 3 stays out in {count} of 21 runs");
+    let stays_out = |run: &History| run.records[2].views.last().is_some_and(|view| !view.quorate);
+    let schedule = format!("nodes 4\ndevice sync_timeout 30\n{steps}");
+    assert_not_significantly_more(count_bad_runs(&[schedule], 21, stays_out));
 }
 
 /// The comparison of the scenario files needs every run to be worse. A median also shows what happens in most runs.
