@@ -108,12 +108,14 @@ impl<'a> Client<'a> {
     }
 
     /// Waits until the client has received `count` messages in total, and asserts that it got no more and is still
-    /// connected. Any progress extends the wait.
+    /// connected. Any progress extends the wait. That includes a send, because a client that sends from its callback
+    /// receives nothing until it has finished.
     #[track_caller]
     pub fn receives(&mut self, count: u64) {
         let mut state = self.state();
         while state.received < count {
-            state = self.until(&format!("{count} messages arrive"), |later| later.received > state.received);
+            let has_progress = |later: State| later.received > state.received || later.sent > state.sent;
+            state = self.until(&format!("{count} messages arrive"), has_progress);
             std::thread::sleep(Duration::from_millis(10));
         }
         assert_eq!((state.received, state.failure), (count, 0), "{}", crate::logs(self.lab));
