@@ -156,12 +156,17 @@ fn a_ring_leaves_no_lossy_candidate_to_a_node_that_it_does_not_help() {
 }
 
 /// With the device, the cut-off node 4 and the candidate could be quorate too. That would remove two nodes for one.
+/// corosync's stand-in keeps the quorum of node 3 here, but delivers nothing. Evensong must give that node service as
+/// often as the stand-in gives it quorum.
 #[test]
 fn a_cut_off_node_usually_does_not_take_the_candidate_from_a_majority() {
     let steps = "at 0: stop 1\nat 2: lose 20% 1 - 2 for 12\nat 3: cut 4 - 2,3\nat 5: start 1\nend at 60";
-    let stays_out = |run: &History| run.records[2].views.last().is_some_and(|view| !view.quorate);
-    let schedule = format!("nodes 4\ndevice sync_timeout 30\n{steps}");
-    assert_not_significantly_more(count_bad_runs(&[schedule], 21, stays_out));
+    let schedules = [format!("nodes 4\ndevice sync_timeout 30\n{steps}")];
+    let lacks_service = |run: &History| longest_outage(run, 3, 60.0) > 35.0;
+    let ends_without_quorum = |run: &History| run.records[2].views.last().is_some_and(|view| !view.quorate);
+    let [evensong, _] = count_bad_runs(&schedules, 21, lacks_service);
+    let [_, corosync] = count_bad_runs(&schedules, 21, ends_without_quorum);
+    assert_not_significantly_more([evensong, corosync]);
 }
 
 /// The comparison of the scenario files needs every run to be worse. A median also shows what happens in most runs.
