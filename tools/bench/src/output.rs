@@ -13,7 +13,12 @@ use crate::{plot, summary, table};
 /// The directory of the published report and its plots, in the source tree.
 pub const PUBLISHED: &str = "docs/reference/performance";
 pub const JSON: &str = "bench.json";
-const PAGES: [&str; 3] = ["docs/concepts/PERFORMANCE.md", "docs/reference/performance/TABLES.md", "README.md"];
+const PAGES: [&str; 4] = [
+    "docs/concepts/PERFORMANCE.md",
+    "docs/reference/BENCHMARKS.md",
+    "docs/reference/performance/TABLES.md",
+    "README.md",
+];
 const BEGIN: &str = "<!-- bench:";
 const END: &str = "<!-- /bench -->";
 

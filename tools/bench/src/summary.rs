@@ -1,4 +1,4 @@
-//! The short tables: a selection of the results for the README, PERFORMANCE.md and the end of a run.
+//! The short tables: a selection of the results for the README, the manual and the end of a run.
 
 use crate::report::{Report, Row};
 use crate::table::{label, limit, short, value, LIMIT};
