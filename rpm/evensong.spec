@@ -209,7 +209,7 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %{_mandir}/man3/*
 
 %changelog
-* Sat Jan 02 2027 evensong developers <maintainers@evensong.example> - 0.5.0-1
+* Sun Jan 03 2027 evensong developers <maintainers@evensong.example> - 0.5.0-1
 - See CHANGELOG.md.
 
 * Wed Dec 30 2026 evensong developers <maintainers@evensong.example> - 0.4.0-1
