@@ -31,9 +31,10 @@ step 'cts-lab'
 limit=14400 with_power_switch on node4 "/usr/share/pacemaker/tests/cts-lab --nodes '${nodes[*]}' --yes --outputfile /var/log/cts.log \
 	--populate-resources --test-ip-base 192.0.2.100 --experimental-tests \
 	--stonith-type fence_container --stonith-args pcmk_host_list=all ${CTS_ARGS:---once}"
-# cts-lab exits with 0 even if it found errors in the logs or an audit failed, so check its log. Two errors also occur
-# on corosync, and are ignored:
-# - pacemakerd finds no executable if it polls a child between the child's exit and the SIGCHLD.
+# cts-lab exits with 0 even if it found errors in the logs or an audit failed, so check its log. Two races of
+# Pacemaker also occur on corosync, and their errors are ignored:
+# - pacemakerd keeps polling a child that it is stopping. pacemaker-based refuses that connection while it waits for a
+#   peer to acknowledge its exit. Between any child's exit and the SIGCHLD, pacemakerd finds no executable.
 # - Pacemaker forgets a start that is still running when a further partition joins, and starts the resource again.
 #   SplitBrain provokes that with FencingFail, a dummy fence device whose start takes many seconds.
 # Two other complaints are known, and are not ignored, because they have not been seen on corosync:
@@ -41,6 +42,7 @@ limit=14400 with_power_switch on node4 "/usr/share/pacemaker/tests/cts-lab --nod
 #   before pacemaker-controld notices the daemon's end.
 # - "Local CIB ... differs" can occur on an overloaded host, for a node whose join Pacemaker has not finished.
 on node4 "fails grep -v -e 'pacemakerd.*Could not get executable for PID [0-9]*: No such file' \
+	-e 'pacemaker-based.*Error in connection setup .*: Connection refused' \
 	-e 'stonith resource FencingFail might be active on 2 nodes' -e 'Audit FileAudit FAILED' \
 	<(grep -E 'node4 (BadNews:|Audit .* FAILED)' /var/log/cts.log)
 	grep 'Overall Results' /var/log/cts.log"
