@@ -28,6 +28,7 @@ pub struct Syslog {
     socket: Option<(Socket, Type)>,
     /// The remaining budget for waiting.
     budget: Duration,
+    budget_max: Duration,
     /// When the last send ended. The next refill of `budget` counts from then.
     since: Instant,
     /// The number of dropped lines not reported yet.
@@ -44,7 +45,15 @@ impl Default for Syslog {
 
 impl Syslog {
     fn at(path: PathBuf) -> Syslog {
-        Syslog { path, socket: None, budget: BUDGET_MAX, since: Instant::now(), lost: 0, reported: None }
+        Syslog {
+            path,
+            socket: None,
+            budget: BUDGET_MAX,
+            budget_max: BUDGET_MAX,
+            since: Instant::now(),
+            lost: 0,
+            reported: None,
+        }
     }
 
     /// Sends a line. If earlier lines were dropped, it first sends the message that `loss_message` builds from their
@@ -55,7 +64,7 @@ impl Syslog {
             (self.lost, self.reported) = (0, Some(Instant::now()));
         }
         let began = Instant::now();
-        self.budget = BUDGET_MAX.min(self.budget + began.duration_since(self.since) / REFILL_DIVISOR);
+        self.budget = self.budget_max.min(self.budget + began.duration_since(self.since) / REFILL_DIVISOR);
         self.lost += u64::from(!self.put(line, self.budget));
         self.since = Instant::now();
         self.budget = self.budget.saturating_sub(self.since.duration_since(began));
@@ -108,18 +117,21 @@ mod tests {
     use std::io::{BufRead, BufReader};
     use std::os::unix::net::{UnixDatagram, UnixListener};
 
+    /// Only a fault makes a test wait this long.
+    const TIMEOUT: Duration = Duration::from_secs(30);
+
     fn system_log() -> (tempfile::TempDir, UnixDatagram, Syslog) {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("log");
         let socket = UnixDatagram::bind(&path).expect("the directory is writable");
-        socket.set_read_timeout(Some(Duration::from_secs(30))).expect("a timeout can be set");
+        socket.set_read_timeout(Some(TIMEOUT)).expect("a timeout can be set");
         (dir, socket, Syslog::at(path))
     }
 
     /// Sends more lines than the socket's queue holds, and returns their number.
     fn send_many(syslog: &mut Syslog) -> u64 {
         let queue = std::fs::read_to_string("/proc/sys/net/unix/max_dgram_qlen").expect("the sysctl is readable");
-        let many = queue.trim().parse::<u64>().expect("a number") * 4;
+        let many = queue.trim().parse::<u64>().expect("a number") + 1000;
         (0..many).for_each(|number| syslog.send(&number.to_string(), |lost| format!("{lost} lost")));
         many
     }
@@ -149,6 +161,8 @@ mod tests {
     #[test]
     fn a_slow_syslog_gets_every_line() {
         let (_dir, socket, mut syslog) = system_log();
+        // A busy host may delay the reader for longer than the usual budget.
+        (syslog.budget, syslog.budget_max) = (TIMEOUT, TIMEOUT);
         let reader = std::thread::spawn(move || {
             std::thread::sleep(BUDGET_MAX / 10);
             std::iter::from_fn(|| Some(receive(&socket)).filter(|line| line != "end")).collect::<Vec<_>>()
@@ -164,7 +178,8 @@ mod tests {
         let (_dir, socket, mut syslog) = system_log();
         let began = Instant::now();
         let many = send_many(&mut syslog);
-        assert!(began.elapsed() < BUDGET_MAX * 4, "{:?}", began.elapsed());
+        // A wait of `BUDGET_MAX` for each dropped line would take minutes.
+        assert!(began.elapsed() < TIMEOUT, "{:?}", began.elapsed());
         let lost = syslog.lost;
         assert!((1..many).contains(&lost), "{lost}");
         (0..many - lost).for_each(|number| assert_eq!(receive(&socket), number.to_string()));

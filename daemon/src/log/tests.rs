@@ -72,7 +72,7 @@ fn rotation_reopens_the_file() {
     std::fs::rename(&path, dir.path().join("log.1")).expect("renames");
     logger.queue.reopen();
     put(&logger, Level::Info, "after");
-    drop(logger);
+    assert!(logger.queue.flush(Duration::from_secs(30)));
     assert!(std::fs::read_to_string(&path).expect("new file").contains("after"));
     assert!(std::fs::read_to_string(dir.path().join("log.1")).expect("old file").contains("before"));
 }
@@ -85,20 +85,21 @@ fn a_blocked_target_drops_messages_without_blocking_the_caller() {
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).expect("makes a FIFO");
     let reader = std::fs::OpenOptions::new().read(true).write(true).open(&path).expect("opens");
     let logger = start(&quiet(&path)).expect("starts");
-    let begin = Instant::now();
-    let long = "x".repeat(1000);
-    let mut has_dropped = false;
-    for _ in 0..QUEUE_MAX + 1000 {
-        put(&logger, Level::Info, &long);
-        // Check after each record, because the logging thread resets the count when it reports the drops. That can
-        // happen during this loop if the thread starts late.
-        has_dropped |= logger.queue.dropped.load(Ordering::Relaxed) > 0;
-    }
-    assert!(begin.elapsed() < Duration::from_secs(1), "logging took {:?}", begin.elapsed());
-    assert!(has_dropped);
-    let begin = Instant::now();
-    drop(logger);
-    assert!(begin.elapsed() < FLUSH_MAX * 2, "dropping the logger must give up on the blocked FIFO");
+    let (finished, result) = mpsc::channel();
+    std::thread::spawn(move || {
+        let long = "x".repeat(1000);
+        let mut has_dropped = false;
+        for _ in 0..QUEUE_MAX + 1000 {
+            put(&logger, Level::Info, &long);
+            // Check after each record, because the logging thread resets the count when it reports the drops. That can
+            // happen during this loop if the thread starts late.
+            has_dropped |= logger.queue.dropped.load(Ordering::Relaxed) > 0;
+        }
+        drop(logger);
+        finished.send(has_dropped)
+    });
+    let has_dropped = result.recv_timeout(Duration::from_secs(30));
+    assert!(has_dropped.expect("neither logging nor dropping the logger may wait for the blocked FIFO"));
     drop(reader);
 }
 

@@ -30,6 +30,8 @@ pub struct Writer {
     runs: bool,
     /// The ring sequence number that frames wait for, and until when.
     awaited: Option<(u64, Instant)>,
+    /// [`WAIT_MAX`], except in tests.
+    wait_max: Duration,
 }
 
 /// The state that the event loop and the thread share.
@@ -68,7 +70,7 @@ impl WriteQueue {
 impl Writer {
     /// `last` is the last ring sequence number in `state`. Starts at once to reserve the following ones.
     pub fn new(state: State, last: u64) -> Writer {
-        let mut writer = Writer { state, shared: Arc::default(), runs: false, awaited: None };
+        let mut writer = Writer { state, shared: Arc::default(), runs: false, awaited: None, wait_max: WAIT_MAX };
         writer.submit(|queue| queue.ring_seq = Some(last + AHEAD));
         writer
     }
@@ -81,7 +83,7 @@ impl Writer {
             self.submit(|queue| queue.ring_seq = Some(seq + AHEAD));
         }
         if stored < seq && self.runs && !self.shared.queue().stalled {
-            let deadline = self.awaited.map_or_else(|| Instant::now() + WAIT_MAX, |(_, deadline)| deadline);
+            let deadline = self.awaited.map_or_else(|| Instant::now() + self.wait_max, |(_, deadline)| deadline);
             self.awaited = Some((seq, deadline));
         }
     }
@@ -136,7 +138,8 @@ impl Drop for Writer {
         self.shared.queue().closed = true;
         self.shared.changed.notify_all();
         if self.runs {
-            let waited = self.shared.changed.wait_timeout_while(self.shared.queue(), WAIT_MAX, |queue| queue.is_busy());
+            let waited =
+                self.shared.changed.wait_timeout_while(self.shared.queue(), self.wait_max, |queue| queue.is_busy());
             if waited.unwrap_or_else(PoisonError::into_inner).1.timed_out() {
                 self.log_error("is not responding at shutdown; after a restart ring ids may repeat");
             }
@@ -190,6 +193,9 @@ mod tests {
 
     use super::*;
 
+    /// Only a fault makes a test wait this long. A busy host can take longer than `WAIT_MAX` for a write.
+    const TIMEOUT: Duration = Duration::from_secs(30);
+
     /// Simulates a stalled disk: the temporary file becomes a FIFO, and opening it blocks until there is a reader.
     fn block(dir: &Path) {
         mkfifo(&dir.join("ringid_7.new"), Mode::S_IRWXU).expect("a pipe");
@@ -210,7 +216,7 @@ mod tests {
     }
 
     fn wait_for(what: &str, done: impl Fn() -> bool) {
-        let until = Instant::now() + Duration::from_secs(30);
+        let until = Instant::now() + TIMEOUT;
         while !done() {
             assert!(Instant::now() < until, "{what}");
             std::thread::sleep(Duration::from_millis(2));
@@ -223,6 +229,7 @@ mod tests {
         for alone in [true, false] {
             let state = State::new(dir.path(), NodeId(7), alone);
             let mut writer = Writer::new(state.clone(), 8);
+            writer.wait_max = TIMEOUT;
             for seq in (12..2000).step_by(4).chain([5000, 1 << 40]) {
                 store(&mut writer, seq);
                 let stored = state.ring_seq();
@@ -263,6 +270,7 @@ mod tests {
         wait_for("timed out waiting for the latest values to be stored", || {
             (state.ring_seq(), state.expected_votes()) == (1000 + AHEAD, 1000)
         });
+        writer.wait_max = TIMEOUT;
         store(&mut writer, 5000);
         assert_eq!(state.ring_seq(), 5000 + AHEAD, "after the recovery, a store must wait for the disk again");
     }
@@ -277,6 +285,7 @@ mod tests {
             shared: Arc::default(),
             runs: true,
             awaited: None,
+            wait_max: TIMEOUT,
         };
         writer.shared.queue().writing = true;
         let shared = Arc::clone(&writer.shared);

@@ -94,7 +94,8 @@ fn workers_compression_and_key_changes_lose_no_frame() {
     sides = [Side { knet, config, frames: Vec::new(), events: Vec::new() }, receiver];
     run_until(&mut sides, |sides| sides.iter().all(|side| side.logged("link: 3 is up") == 1));
     sides.iter_mut().for_each(|side| start(side, 1));
-    let frames: Vec<_> = [1397; 300].into_iter().chain([60_000, 25, 9000]).map(frame).collect();
+    // The frames wake a worker, and still fit into the socket buffer of an unprivileged process.
+    let frames: Vec<_> = [1397; 90].into_iter().chain([60_000, 25, 9000]).map(frame).collect();
     for (suite, key, in_use) in [("aes256-ctr/sha256", 1, true), ("none/sha1", 1, false), ("aes256/sha256", 0, true)] {
         let compression = (key == 0).then_some(Compression { model: Model::Lz4, threshold: 0, level: 0 });
         sides
