@@ -9,7 +9,7 @@ use c_tests::daemon::CONFIG;
 use c_tests::{skip, stage, Daemon, Program, Setup};
 use nix::sys::signal::Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGWINCH};
 
-use crate::life::{logged, until};
+use crate::life::{logged, member, program, until};
 
 /// A daemon whose event loop fails on SIGWINCH, in the way that `fault` names (see `c/life/fault.c`).
 fn faulty(fault: &str) -> Setup {
@@ -64,11 +64,37 @@ fn the_watchdog_thread_has_the_scheduling_class_of_the_loop() {
     }
 }
 
+/// Whether processes of this test may lock any amount of memory, whatever their limit.
+fn has_cap_ipc_lock() -> bool {
+    Program::new(program("life/lock.c"))
+        .env("LD_LIBRARY_PATH", stage::lib())
+        .under(&["prlimit", "--memlock=0"])
+        .run()
+        .code()
+        == Some(0)
+}
+
+/// A container may have this capability, but not the one that raises the limit.
+#[test]
+fn cap_ipc_lock_alone_locks_all_memory() {
+    if !has_cap_ipc_lock() {
+        skip!("locking memory needs CAP_IPC_LOCK");
+    }
+    let alone = ["prlimit", "--memlock=65536", "setpriv", "--bounding-set=-all,+ipc_lock", "--inh-caps=-all"];
+    let daemon = Setup::default().under(&alone).start();
+    let _client = member(&daemon, &["group"]);
+    let smaps = fs::read_to_string(format!("/proc/{}/smaps", daemon.pid())).expect("its mappings");
+    for name in ["[heap]", "[stack]", "/memfd:"] {
+        let flags = smaps.lines().skip_while(|line| !line.contains(name)).find(|line| line.starts_with("VmFlags:"));
+        assert!(flags.is_some_and(|flags| flags.contains(" lo ")), "{name}: {flags:?}\n{}", daemon.log());
+    }
+}
+
 /// Otherwise a failure path could need code from a stalled disk.
 #[test]
 fn code_and_libraries_are_resident_and_locked() {
-    if !nix::unistd::geteuid().is_root() {
-        skip!("locking memory needs root");
+    if !has_cap_ipc_lock() {
+        skip!("locking memory needs CAP_IPC_LOCK");
     }
     let daemon = Daemon::start();
     let smaps = fs::read_to_string(format!("/proc/{}/smaps", daemon.pid())).expect("its mappings");

@@ -20,6 +20,9 @@ const CLIENT_DESCRIPTORS: u64 = 3;
 /// Descriptors of pending connections: up to 256 connections, with two descriptors each.
 const PENDING_DESCRIPTORS: u64 = 512;
 
+/// Locks each page of a later mapping when it is first used.
+const FUTURE_ON_FAULT: MlockAllFlags = MlockAllFlags::from_bits_retain(libc::MCL_FUTURE | libc::MCL_ONFAULT);
+
 /// Applies the configured process settings. Call it in the event loop's thread after the log thread has started, so
 /// that the log thread keeps the normal scheduling class.
 pub fn prepare(config: &SystemConfig, clients_max: usize) {
@@ -71,25 +74,37 @@ fn raise_file_size_limit() {
 }
 
 fn lock_memory() {
-    let is_unlimited = setrlimit(Resource::RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY).is_ok();
+    let is_unlimited =
+        setrlimit(Resource::RLIMIT_MEMLOCK, RLIM_INFINITY, RLIM_INFINITY).is_ok() || may_exceed_lock_limit();
     match (lock_program(), is_unlimited) {
         (Ok(()), true) => {}
         (Err(error), true) => log::warning!(Subsystem::Main, "Could not load and lock the program code: {error}"),
         // Under a limit, locking future mappings would make allocations fail.
         (locked, false) => {
             let exception = if locked.is_ok() { ", except for the program code" } else { "" };
-            log::info!(Subsystem::Main, "Memory is not locked{exception}: cannot raise RLIMIT_MEMLOCK");
+            log::info!(
+                Subsystem::Main,
+                "Memory is not locked{exception}: cannot raise RLIMIT_MEMLOCK, and CAP_IPC_LOCK is missing"
+            );
             return;
         }
     }
     // All memory except the program code is locked only on first use, because the clients' ring buffers and the
     // threads' stacks are large and mostly untouched. Their first use does not wait for the disk, as the first use of
     // code could.
-    let how =
-        MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
-    if let Err(error) = mlockall(how) {
+    if let Err(error) = mlockall(MlockAllFlags::MCL_CURRENT | FUTURE_ON_FAULT) {
         log::warning!(Subsystem::Main, "Could not lock memory: {error}");
     }
+}
+
+/// Whether `CAP_IPC_LOCK` exempts this process from `RLIMIT_MEMLOCK`. In a user namespace, the capability is listed
+/// but has no such effect. So this asks the kernel, which refuses all locking under a limit of 0 to any other process.
+fn may_exceed_lock_limit() -> bool {
+    let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_MEMLOCK) else { return false };
+    let is_exempt = setrlimit(Resource::RLIMIT_MEMLOCK, 0, hard).and_then(|()| mlockall(FUTURE_ON_FAULT)).is_ok();
+    // A process may always raise a limit back up to the hard one.
+    let _restored = setrlimit(Resource::RLIMIT_MEMLOCK, soft, hard);
+    is_exempt
 }
 
 fn round_robin(cgroup: RootCgroup) {
