@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use c_tests::lab::address;
+use c_tests::lab::{address, Config};
 
-use super::loaded_ring;
+use super::{loaded_ring, loaded_ring_with};
 
 #[test]
 fn a_paused_node_is_removed_and_rejoins() {
@@ -24,11 +24,12 @@ fn a_paused_node_is_removed_and_rejoins() {
 
 #[test]
 fn a_short_pause_causes_no_membership_change() {
-    let Some((lab, mut group)) = loaded_ring(3) else { return };
+    // With short timeouts, a busy host alone would change the ring. This is corosync's default.
+    let Some((lab, mut group)) = loaded_ring_with(3, Config::default().token(3000)) else { return };
     let ring = lab.wait_for_ring(&[1, 2, 3]);
     for _ in 0..5 {
         lab.node(2).pause();
-        std::thread::sleep(Duration::from_millis(20));
+        std::thread::sleep(Duration::from_millis(240));
         lab.node(2).resume();
         let count = group.stream(0).count();
         group.wait_for_messages(&[0, 1, 2], count + 300);

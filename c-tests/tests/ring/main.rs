@@ -19,8 +19,12 @@ use c_tests::lab::{Config, Engine, Group, Lab};
 /// A ring of evensong nodes with short timeouts, and a member on each node that sends 300 messages a second of mixed
 /// sizes.
 fn loaded_ring(nodes: usize) -> Option<(Lab, Group)> {
+    loaded_ring_with(nodes, Config::default().short_timeouts())
+}
+
+fn loaded_ring_with(nodes: usize, config: Config) -> Option<(Lab, Group)> {
     let lab = Lab::new(nodes)?;
-    lab.configure(Config::default().short_timeouts());
+    lab.configure(config);
     lab.form(&vec![Engine::Evensong; nodes]);
     let numbers: Vec<usize> = (1..=nodes).collect();
     let mut group = Group::join(&lab, "talk", &numbers);
