@@ -32,7 +32,7 @@ mod watchdog;
 use std::io::Write;
 use std::process::ExitCode;
 
-pub use config::{upgrade, FILE_ENV as CONFIG_FILE_ENV};
+pub use config::{generated, upgrade, FILE_ENV as CONFIG_FILE_ENV};
 pub use sentinel::main as sentinel_main;
 pub use stats::HEALTH_PROBLEMS;
 

@@ -57,6 +57,16 @@ impl Host {
         Some(Host { lab, clients })
     }
 
+    /// As `new`, for a test in which the ordinary user needs a user namespace.
+    fn with_user_namespaces() -> Option<Host> {
+        let host = Host::new()?;
+        if host.shell(USER, "unshare --map-root-user --net --mount true").run().code() != Some(0) {
+            c_tests::skipped("this host forbids or restricts user namespaces");
+            return None;
+        }
+        Some(host)
+    }
+
     fn node(&self) -> &Node {
         self.lab.node(1)
     }
@@ -126,7 +136,7 @@ fn each_client_reaches_only_its_own_side(host: &Host, user: u32) {
 
 #[test]
 fn clients_of_every_dialect_stay_on_their_side_of_an_ordinary_users_sandbox() {
-    let Some(host) = Host::new() else { return };
+    let Some(host) = Host::with_user_namespaces() else { return };
     each_client_reaches_only_its_own_side(&host, USER);
 }
 
@@ -139,7 +149,7 @@ fn a_sandbox_of_root_neither_uses_nor_replaces_the_socket_files_of_the_host() {
 
 #[test]
 fn shared_memory_and_semaphores_are_private_and_go_with_the_sandbox() {
-    let Some(host) = Host::new() else { return };
+    let Some(host) = Host::with_user_namespaces() else { return };
     let create = "ipcmk -M 4096 -S 1 >/dev/null; mktemp -p /dev/shm >/dev/null";
     let count = "{ ls /dev/shm; ipcs | grep ^0x; } | wc -l";
     host.output(USER, create);
@@ -149,7 +159,7 @@ fn shared_memory_and_semaphores_are_private_and_go_with_the_sandbox() {
 
 #[test]
 fn the_command_keeps_its_user_directory_and_exit_status_even_below_hidden_directories() {
-    let Some(host) = Host::new() else { return };
+    let Some(host) = Host::with_user_namespaces() else { return };
     let script = "mkdir /run/work; cp -r /var/opt /run/prefix; cp /bin/sh /dev/shm/shell; cd /run/work; touch input
         TMPDIR=/dev/shm /run/prefix/bin/evensong sandbox --isolate -n 2 -- /dev/shm/shell -c '
             id -u; grep CapEff /proc/self/status; ls /run/work
@@ -160,14 +170,19 @@ fn the_command_keeps_its_user_directory_and_exit_status_even_below_hidden_direct
 
 #[test]
 fn without_user_namespaces_nothing_runs_and_another_way_is_named() {
-    let Some(host) = Host::new() else { return };
-    // The limit applies only inside the new user namespace. setpriv then drops the capabilities that came with it.
-    let script = "unshare --map-root-user sh -ec 'echo 0 >/proc/sys/user/max_user_namespaces
-        setpriv --bounding-set=-all evensong sandbox --isolate -- echo started'";
-    let done = host.shell(USER, script).run();
-    assert_eq!((done.code(), done.stdout.as_str()), (Some(1), ""), "{}", done.stderr);
-    for words in ["user namespaces", "sudo", "foreign_ipc: yes"] {
-        assert!(done.stderr.contains(words), "{}", done.stderr);
+    let Some(host) = Host::with_user_namespaces() else { return };
+    // The limit applies only inside the new user namespace. setpriv then drops the capabilities that came with it, as
+    // a container does for root.
+    for (user, advice) in [(ROOT, "CAP_SYS_ADMIN"), (USER, "user namespaces")] {
+        let script = format!(
+            "unshare --map-user={user} --map-group={user} --keep-caps sh -ec '
+                echo 0 >/proc/sys/user/max_user_namespaces
+                setpriv --bounding-set=-all --inh-caps=-all evensong sandbox --isolate -- echo started'"
+        );
+        let done = host.shell(USER, &script).run();
+        assert_eq!((done.code(), done.stdout.as_str()), (Some(1), ""), "{}", done.stderr);
+        assert!(done.stderr.contains(advice) && done.stderr.contains("foreign_ipc: yes"), "{}", done.stderr);
+        assert_eq!(done.stderr.contains("sudo"), user == USER, "{}", done.stderr);
     }
     assert_eq!(host.output(USER, "ls /tmp"), "");
 }

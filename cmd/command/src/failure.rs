@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use evensong_proto::{Status, DEFAULT_RUN_DIR, RUN_DIR_ENV, SOCKET_NAME};
+use evensong_proto::{Status, DEFAULT_RUN_DIR, RUN_DIR_ENV, SANDBOX_ENV, SOCKET_NAME};
 use evensong_types::text;
 
 /// Why a command ends early.
@@ -43,6 +43,11 @@ pub fn instance() -> Option<PathBuf> {
     std::env::var_os(RUN_DIR_ENV).filter(|dir| !dir.is_empty()).map(PathBuf::from)
 }
 
+/// The node of an `evensong sandbox` that this process is a client of, if any.
+pub fn sandbox_node() -> Option<u32> {
+    instance()?.strip_prefix(std::env::var_os(SANDBOX_ENV)?).ok()?.to_str()?.parse().ok()
+}
+
 /// Whether the abstract cmap socket of this network namespace belongs to corosync. Needs no privileges.
 pub fn corosync_is_running() -> bool {
     std::fs::read("/proc/net/unix").is_ok_and(|table| lists_cmap_socket(&String::from_utf8_lossy(&table)))
@@ -61,6 +66,15 @@ fn lists_cmap_socket(table: &str) -> bool {
 fn hint(error: Status) -> String {
     let socket = instance().unwrap_or_else(|| PathBuf::from(DEFAULT_RUN_DIR)).join(SOCKET_NAME);
     let socket = socket.display();
+    match (error, sandbox_node()) {
+        (Status::Library, Some(node)) => {
+            return format!("Node {node} is not running: use `evensong sandbox restart {node}`")
+        }
+        (Status::Timeout, Some(node)) => {
+            return format!("Node {node} is not responding: if it is paused, use `evensong sandbox resume {node}`")
+        }
+        _ => {}
+    }
     match error {
         Status::Library if instance().is_none() && corosync_is_running() => {
             format!("Cannot connect to {socket}: corosync is running, not evensongd")

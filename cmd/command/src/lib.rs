@@ -24,7 +24,7 @@ use evensong_proto::text::is_unprintable;
 pub use evensong_proto::text::printable;
 use serde::Serialize;
 
-pub use failure::{code_name, corosync_is_running, instance, Failure};
+pub use failure::{code_name, corosync_is_running, instance, sandbox_node, Failure};
 pub use maps::Maps;
 
 /// Runs a command: parses its arguments, and turns its result into an exit status. Invalid arguments exit with status

@@ -11,7 +11,9 @@ use evensong_command::output::status::{
     Client, Counters, Device, Group, Impairment, Link, Node, Process, Quorum, Ring, Snapshot,
 };
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
-use evensong_command::{code_name, corosync_is_running, instance, progress, Failure, Maps, Service, Session};
+use evensong_command::{
+    code_name, corosync_is_running, instance, progress, sandbox_node, Failure, Maps, Service, Session,
+};
 use evensong_core::stats::{health, membership};
 use evensong_daemon::health::IPV6_EXTRA;
 use evensong_daemon::net::path_mtu::path_mtu_to;
@@ -37,6 +39,9 @@ const DEFAULT_PORT: u64 = 5405;
 /// The service names, by the service number in the `stats.ipcs` keys.
 const SERVICES: [(&str, &str); 6] =
     [("0", "cmap"), ("1", "cfg"), ("2", "cpg"), ("3", "quorum"), ("5", "votequorum"), ("20", "evs")];
+
+/// The kinds of problem which say that a node's daemon has ended.
+const ENDED: [&str; 4] = ["crashed", "stopped", "killed", "outdated"];
 
 /// `CS_TRACK_CURRENT`.
 const CURRENT: u32 = 1;
@@ -74,7 +79,7 @@ impl Source {
     pub fn open() -> Result<Source, Failure> {
         let failed = |error| {
             let mut failure = Failure::connect("Cannot get the cluster status", error);
-            if error == Status::Library {
+            if error == Status::Library && sandbox_node().is_none() {
                 failure.text += &match instance() {
                     None if corosync_is_running() => "\nTo query corosync, use its own corosync-quorumtool".to_owned(),
                     None => "\nTo start it: systemctl start corosync. What happened: evensong history, journalctl -u corosync".to_owned(),
@@ -198,6 +203,7 @@ impl Source {
             false => record::parse(&statistics, HEALTH_PROBLEMS).map(|(_, problem)| problem).collect(),
         };
         add_records(&mut snapshot.nodes, records);
+        disconnect_ended_daemons(&mut snapshot);
         self.before = Some(snapshot.clone());
         Ok((snapshot, statistics))
     }
@@ -367,6 +373,16 @@ fn add_records(nodes: &mut [Node], mut records: BTreeMap<u32, NodeRecord>) {
         for link in &mut node.links {
             link.evidence = links.iter().find(|evidence| evidence.link == link.link).cloned();
         }
+    }
+}
+
+/// Shows the links to a daemon that is known to have ended as down. knet notices that only after its ping timeout.
+fn disconnect_ended_daemons(snapshot: &mut Snapshot) {
+    let ended = snapshot.problems.iter().filter(|problem| ENDED.contains(&problem.kind.as_str()));
+    let ended = Vec::from_iter(ended.flat_map(|problem| &problem.nodes));
+    let nodes = snapshot.nodes.iter_mut().filter(|node| !node.member && ended.contains(&&node.node));
+    for link in nodes.flat_map(|node| &mut node.links) {
+        (link.connected, link.latency_us, link.impairment) = (false, None, None);
     }
 }
 

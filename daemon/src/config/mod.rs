@@ -15,6 +15,7 @@ mod blank;
 mod check;
 mod crypto;
 mod encoding;
+pub mod generated;
 mod host;
 mod interface;
 mod keys;
@@ -47,7 +48,7 @@ use std::sync::Arc;
 use evensong_core::config::quorum::QuorumOptions;
 use evensong_core::config::{DataPath, NodeConfig, ReaderLimits, TotemConfig};
 use evensong_proto::ids::NodeId;
-use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV};
+use evensong_proto::{DEFAULT_RUN_DIR, RUN_DIR_ENV, SANDBOX_ENV};
 use zeroize::Zeroizing;
 
 pub use crypto::DEFAULT_KEY_FILE;
@@ -90,6 +91,11 @@ pub fn run_dir() -> PathBuf {
     let dir = named.map_or_else(|| PathBuf::from(DEFAULT_RUN_DIR), PathBuf::from);
     // The path must be absolute, because the daemon changes its working directory later.
     std::path::absolute(&dir).unwrap_or(dir)
+}
+
+/// Whether this instance is a node of `evensong sandbox`.
+pub fn is_in_sandbox() -> bool {
+    std::env::var_os(SANDBOX_ENV).is_some_and(|sandbox| run_dir().parent() == Some(Path::new(&sandbox)))
 }
 
 /// Where the configuration comes from.

@@ -65,7 +65,14 @@ impl Setup {
         }
         let crypto = config.net.as_ref().and_then(|net| net.knet.crypto.clone());
         let NodeConfig { data_path, discovery, .. } = config.node;
-        let layout = Layout { transport: config.transport, data_path, ports, nodes, discovery };
+        let layout = Layout {
+            transport: config.transport,
+            data_path,
+            ports,
+            nodes,
+            discovery,
+            is_sandbox: config::is_in_sandbox(),
+        };
         let mut essentials = shared_settings(&config.node, &layout, |key| config.keys.get(key));
         let hosts: Vec<_> = layout.nodes.iter().map(|(id, node)| (id, &node.hosts)).collect();
         let group = config.net.as_ref().map(|net| (net.group, net.broadcast));

@@ -47,6 +47,8 @@ pub const VERSION: u32 = 1;
 pub const SOCKET_NAME: &str = "ipc.sock";
 /// Environment variable that names the run directory of an instance.
 pub const RUN_DIR_ENV: &str = "EVENSONG_RUN_DIR";
+/// Environment variable that names the directory of an `evensong sandbox`, which holds the run directory of each node.
+pub const SANDBOX_ENV: &str = "EVENSONG_SANDBOX";
 /// Run directory when the environment names none.
 pub const DEFAULT_RUN_DIR: &str = "/run/evensong";
 

@@ -5,21 +5,27 @@
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::net::{Ipv4Addr, UdpSocket};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{symlink, OpenOptionsExt};
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use evensong_client::{Daemon, Map, Value};
+use evensong_command::complain;
 use evensong_core::map::DROP_FROM_KEY;
+use evensong_daemon::generated;
 use nix::sys::signal::{killpg, Signal};
 use nix::unistd::Pid;
 
 use super::directory::Directory;
 use super::installation::Installation;
-use super::{Interrupt, FIRST_NODE};
+use super::settings::{self, Setting};
+use super::signals::Signals;
+use super::{Setup, FIRST_NODE};
 
 const KEY_BYTES: u64 = 256;
+/// How long a change may take beyond the timeouts of the daemons.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
 const LOG_LINES: usize = 10;
@@ -50,12 +56,14 @@ impl Drop for Process {
 pub struct Cluster<'a> {
     directory: &'a Directory,
     installation: &'a Installation,
-    interrupt: Interrupt,
+    signals: Signals,
     /// Whether the sandbox has its own namespaces.
     is_isolated: bool,
     /// The first three bytes of the nodes' loopback addresses, derived from the sandbox's process id. The last byte is
     /// the node id.
     network: [u8; 3],
+    /// The longest wait for a ring.
+    timeout: Duration,
     /// The daemon of each node, at the index of its node id minus 1. An entry is `None` before the daemon is started,
     /// and once it is known to have exited.
     processes: Vec<Option<Process>>,
@@ -64,22 +72,43 @@ pub struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// Starts the nodes, and waits for their ring.
+    /// Starts the nodes, and waits for their ring. With a wrong setting, no node starts.
     pub fn start(
         directory: &'a Directory,
-        nodes: u32,
-        is_isolated: bool,
+        setup: &Setup,
         installation: &'a Installation,
-        interrupt: Interrupt,
+        signals: Signals,
     ) -> Result<Cluster<'a>, String> {
         let [.., high, low] = std::process::id().to_be_bytes();
-        let processes = (0..nodes).map(|_| None).collect();
-        let network = [127, high | 0x80, low];
-        let mut cluster =
-            Cluster { directory, installation, interrupt, is_isolated, network, processes, split_off: Vec::new() };
-        cluster.configure().map_err(|error| format!("Cannot set up {}: {error}", directory.path().display()))?;
-        (1..=nodes).try_for_each(|node| cluster.launch(node))?;
+        let mut cluster = Cluster {
+            directory,
+            installation,
+            signals,
+            is_isolated: setup.isolate,
+            network: [127, high | 0x80, low],
+            timeout: TIMEOUT,
+            processes: (0..setup.nodes).map(|_| None).collect(),
+            split_off: Vec::new(),
+        };
+        let configured = cluster.configure(&setup.settings);
+        configured.map_err(|error| format!("Cannot set up {}: {error}", directory.path().display()))?;
+        let accepted = generated::check(&directory.node(FIRST_NODE).join("corosync.conf")).map_err(|errors| {
+            format!("Cannot use these settings; corosync.conf(5) has the valid ones:\n{}", errors.join("\n"))
+        })?;
+        for warning in accepted.warnings.iter().filter(|_| !setup.settings.is_empty()) {
+            complain(&format!("warning: {warning}"));
+        }
+        cluster.timeout += accepted.stall_limit;
+        if let Some(logs) = &setup.logs {
+            cluster.numbers().try_for_each(|node| cluster.keep_log(node, logs))?;
+        }
+        cluster.numbers().try_for_each(|node| cluster.launch(node))?;
         cluster.settle().map(|_| cluster)
+    }
+
+    /// The process ids of the daemons that have not been reaped.
+    pub fn process_ids(&self) -> impl Iterator<Item = u32> + '_ {
+        self.processes.iter().flatten().map(|process| process.child.id())
     }
 
     /// The ids of all nodes.
@@ -92,7 +121,7 @@ impl<'a> Cluster<'a> {
         Ipv4Addr::new(first, second, third, node as u8)
     }
 
-    fn configure(&self) -> io::Result<()> {
+    fn configure(&self, settings: &[Setting]) -> io::Result<()> {
         let mut key =
             File::options().write(true).create_new(true).mode(0o400).open(self.directory.path().join("authkey"))?;
         io::copy(&mut File::open("/dev/urandom")?.take(KEY_BYTES), &mut key)?;
@@ -106,23 +135,28 @@ impl<'a> Cluster<'a> {
         let nodelist = String::from_iter(self.numbers().map(entry));
         for node in self.numbers() {
             let own = self.directory.node(node);
-            let foreign_ipc = if self.is_isolated && node == FIRST_NODE { "\tforeign_ipc: yes\n" } else { "" };
-            let text = format!(
-                "totem {{\n\tversion: 2\n\tcluster_name: sandbox\n\ttransport: knet\n\tcrypto_cipher: aes256\n\tcrypto_hash: sha256\n\
-                 \tkeyfile: {}\n\tinterface {{\n\t\tlinknumber: 0\n\t\tmcastport: {port}\n\t}}\n}}\n\
-                 nodelist {{\n{nodelist}}}\n\
-                 quorum {{\n\tprovider: corosync_votequorum\n}}\n\
-                 system {{\n\tsched_rr: no\n\tstate_dir: {}\n}}\n\
-                 logging {{\n\tto_stderr: yes\n\tto_syslog: no\n\ttimestamp: on\n}}\n\
-                 evensong {{\n\tlocal_node: node{node}\n\tfailure_timeout_ms: 3000\n\tlock_memory: no\n{foreign_ipc}}}\n",
-                self.directory.path().join("authkey").display(),
-                own.display()
-            );
+            let mut keys = vec![
+                ("totem.keyfile", self.directory.path().join("authkey").display().to_string()),
+                ("totem.interface.mcastport", port.to_string()),
+                ("system.state_dir", own.display().to_string()),
+                ("evensong.local_node", format!("node{node}")),
+            ];
+            keys.extend((self.is_isolated && node == FIRST_NODE).then(|| ("evensong.foreign_ipc", "yes".to_owned())));
+            let text = format!("{}nodelist {{\n{nodelist}}}\n", settings::text(&keys, settings));
             fs::create_dir(&own)?;
             fs::set_permissions(&own, std::os::unix::fs::PermissionsExt::from_mode(0o700))?;
             fs::write(own.join("corosync.conf"), text)?;
         }
         Ok(())
+    }
+
+    /// Makes a node's log a link to a file in `logs`, which thus survives any end of the sandbox.
+    fn keep_log(&self, node: u32, logs: &Path) -> Result<(), String> {
+        let path = logs.join(format!("node{node}.log"));
+        let created = File::options().create(true).append(true).open(&path);
+        created
+            .and_then(|_| symlink(&path, self.directory.node(node).join("log")))
+            .map_err(|error| format!("Cannot write {}: {error}. Give --logs a writable directory", path.display()))
     }
 
     fn launch(&mut self, node: u32) -> Result<(), String> {
@@ -131,6 +165,7 @@ impl<'a> Cluster<'a> {
         command.args(["-f", "-c"]).arg(own.join("corosync.conf")).process_group(0);
         command
             .env(evensong_proto::RUN_DIR_ENV, &own)
+            .env(evensong_proto::SANDBOX_ENV, self.directory.path())
             .env_remove("NOTIFY_SOCKET")
             .stdin(Stdio::null())
             .stdout(Stdio::null());
@@ -284,7 +319,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Repeats an attempt on a node's daemon until it succeeds. Fails if the sandbox is interrupted, the daemon exits,
-    /// or `TIMEOUT` has passed since `start`. `timeout_text` is the error text for the last case.
+    /// or the timeout has passed since `start`. `timeout_text` is the error text for the last case.
     fn poll(
         &mut self,
         node: u32,
@@ -294,12 +329,12 @@ impl<'a> Cluster<'a> {
     ) -> Result<(), String> {
         let daemon = Daemon::at(self.directory.node(node));
         while attempt(&daemon).is_none() {
-            if self.interrupt.signal().is_some() {
+            if self.signals.stop().is_some() {
                 return Err("Interrupted".to_owned());
             } else if self.process(node).is_err() {
                 return Err(self.failure(node, "has exited"));
-            } else if start.elapsed() > TIMEOUT {
-                return Err(self.failure(node, &format!("{timeout_text} after {} s", TIMEOUT.as_secs())));
+            } else if start.elapsed() > self.timeout {
+                return Err(self.failure(node, &format!("{timeout_text} after {} s", self.timeout.as_secs())));
             }
             std::thread::sleep(POLL);
         }

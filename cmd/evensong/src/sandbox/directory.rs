@@ -8,8 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// The environment variable that names the directory of a sandbox.
-pub const VARIABLE: &str = "EVENSONG_SANDBOX";
+pub use evensong_proto::SANDBOX_ENV as VARIABLE;
 
 pub struct Directory(PathBuf);
 
@@ -50,6 +49,12 @@ impl Directory {
         UnixStream::connect(self.socket())
             .map_err(|_| format!("No sandbox runs in {path}: start one with `evensong sandbox`"))
     }
+}
+
+/// Creates the directory of `--logs` if it is missing, and returns its absolute path.
+pub fn create_for_logs(path: &Path) -> Result<PathBuf, String> {
+    let created = std::fs::create_dir_all(path).and_then(|()| path.canonicalize());
+    created.map_err(|error| format!("Cannot create {}: {error}. Give --logs a writable directory", path.display()))
 }
 
 fn temporary(suffix: &str) -> PathBuf {
@@ -94,6 +99,11 @@ impl Owned {
 
     pub fn directory(&self) -> &Directory {
         &self.directory
+    }
+
+    /// The process id of the shell that removes the directory.
+    pub fn remover_id(&self) -> u32 {
+        self.remover.id()
     }
 }
 

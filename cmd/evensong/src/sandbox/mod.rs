@@ -1,24 +1,26 @@
 //! `evensong sandbox`: a cluster of real daemons on loopback addresses.
 //!
-//! The process that starts the sandbox owns the daemons (`cluster`) and their files (`directory`). The other
-//! subcommands send that process one line over a socket, and print its answer, which starts with `+` for success or `-`
-//! for an error. With `--isolate`, the process first moves into `namespaces` of its own, which its children inherit.
+//! The process that starts the sandbox owns the daemons (`cluster`), their files (`directory`) and the user's command
+//! (`guest`). The other subcommands send that process one line over a socket, and print its answer, which starts with
+//! `+` for success or `-` for an error. With `--isolate`, the process first moves into `namespaces` of its own, which
+//! its children inherit.
 
 mod cluster;
 mod directory;
+mod guest;
 mod installation;
 mod mounts;
 mod namespaces;
+mod settings;
+mod signals;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Child, Command};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::Arc;
+use std::process::Command;
 use std::time::Duration;
 
 use clap::{value_parser, Args, Subcommand};
@@ -27,7 +29,10 @@ use nix::sys::signal::Signal;
 
 use self::cluster::Cluster;
 use self::directory::{Directory, Owned};
+use self::guest::Guest;
 use self::installation::Installation;
+use self::settings::Setting;
+use self::signals::Signals;
 
 /// The node of the sandbox's command. In an isolated sandbox it also serves all clients with the libraries of openais
 /// or corosync, because their socket names exist only once in the network that the nodes share.
@@ -43,6 +48,16 @@ const SIGNALLED: u8 = 128;
 pub struct Options {
     #[command(subcommand)]
     action: Option<Action>,
+    #[command(flatten)]
+    setup: Setup,
+    /// Run this on node 1, then stop and exit with its status; by default, run until interrupted
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+}
+
+// The options that describe the cluster. A doc comment here would replace the subcommand's description.
+#[derive(Args, Clone)]
+struct Setup {
     /// Number of nodes
     #[arg(short, long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..=16))]
     nodes: u32,
@@ -50,9 +65,12 @@ pub struct Options {
     /// including statically linked ones
     #[arg(long)]
     isolate: bool,
-    /// Run this on node 1, then stop and exit with its status; by default, run until interrupted
-    #[arg(last = true, value_name = "COMMAND")]
-    command: Vec<OsString>,
+    /// Change a setting of corosync.conf on all nodes, such as totem.token=1000; repeatable
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    settings: Vec<Setting>,
+    /// Append the daemons' logs to node1.log and so on in this directory, where they stay
+    #[arg(long, value_name = "DIR")]
+    logs: Option<PathBuf>,
 }
 
 #[derive(Subcommand)]
@@ -99,7 +117,7 @@ enum Action {
 
 pub fn run(options: Options) -> Result<u8, Failure> {
     let outcome = match options.action {
-        None => serve(options.nodes, options.isolate, &options.command),
+        None => serve(&options),
         Some(Action::Run { node, command }) => exec(node, &command),
         Some(Action::Kill { node }) => ask(&format!("kill {node}")),
         Some(Action::Restart { node }) => ask(&format!("restart {node}")),
@@ -114,33 +132,14 @@ pub fn run(options: Options) -> Result<u8, Failure> {
     outcome.map_err(Failure::new)
 }
 
-/// The signal that has asked the sandbox to stop, if any.
-#[derive(Clone, Default)]
-struct Interrupt(Arc<AtomicUsize>);
-
-impl Interrupt {
-    fn watch() -> Result<Interrupt, String> {
-        let interrupt = Interrupt::default();
-        for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
-            signal_hook::flag::register_usize(signal as i32, Arc::clone(&interrupt.0), signal as usize)
-                .map_err(|error| format!("Cannot handle {signal}: {error}"))?;
-        }
-        Ok(interrupt)
-    }
-
-    fn signal(&self) -> Option<u8> {
-        u8::try_from(self.0.load(Ordering::Relaxed)).ok().filter(|signal| *signal != 0)
-    }
-}
-
 /// Makes the kernel send `signal` to the child when the sandbox process ends, for whatever reason.
 fn end_with_sandbox(program: &mut Command, signal: Signal) -> &mut Command {
     // SAFETY: the closure makes one system call, which is allowed between fork and exec.
     unsafe { program.pre_exec(move || Ok(nix::sys::prctl::set_pdeathsig(signal)?)) }
 }
 
-fn serve(nodes: u32, isolate: bool, command: &[OsString]) -> Result<u8, String> {
-    let (interrupt, installation) = (Interrupt::watch()?, Installation::find()?);
+fn serve(Options { setup, command, .. }: &Options) -> Result<u8, String> {
+    let (signals, installation) = (Signals::watch()?, Installation::find()?);
     // The connection of a `stop` request. It is declared before the directory and the cluster, so that it closes after
     // they are dropped. `evensong sandbox stop` therefore returns only after the cleanup.
     let _stopper: UnixStream;
@@ -148,38 +147,42 @@ fn serve(nodes: u32, isolate: bool, command: &[OsString]) -> Result<u8, String> 
     let directory = owned.directory();
     let listener = UnixListener::bind(directory.socket()).and_then(|it| it.set_nonblocking(true).map(|()| it));
     let listener = listener.map_err(|error| listen_error(directory.socket(), &error))?;
-    if isolate {
+    let logs: Option<PathBuf> = setup.logs.as_deref().map(directory::create_for_logs).transpose()?;
+    if setup.isolate {
         let mut needed = installation.paths();
         needed.extend([directory.path().to_owned(), std::env::temp_dir(), PathBuf::from(".")]);
-        needed.extend(command.first().map(PathBuf::from));
+        needed.extend(command.first().map(PathBuf::from).into_iter().chain(logs.clone()));
         namespaces::create(directory, &needed)?;
     }
-    let mut cluster = Cluster::start(directory, nodes, isolate, &installation, interrupt.clone())?;
-    let spawn = |mut program: Command| {
-        end_with_sandbox(&mut program, Signal::SIGTERM).spawn().map_err(|error| not_run(&program, &error))
-    };
-    // `guest` is the process of the user's command, if one was given.
-    let mut guest = client(directory, &installation, FIRST_NODE, command).map(spawn).transpose()?;
+    let mut cluster = Cluster::start(directory, &Setup { logs, ..setup.clone() }, &installation, signals.clone())?;
+    let program = client(directory, &installation, FIRST_NODE, command);
+    let mut guest = program.map(|program| Guest::start(program, signals.clone())).transpose()?;
     if guest.is_none() {
         print(&format!("{}\nCtrl-C stops the sandbox and removes its files.\n", cluster.describe()));
     }
-    loop {
-        if let Some(Ok(Some(status))) = guest.as_mut().map(Child::try_wait) {
-            let code = status.code().or(status.signal().map(|signal| i32::from(SIGNALLED) + signal));
-            return Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1));
+    let helpers = |cluster: &Cluster<'_>| Vec::from_iter(cluster.process_ids().chain([owned.remover_id()]));
+    let status = loop {
+        if let Some(signal) = signals.stop() {
+            break if guest.is_some() { SIGNALLED + signal } else { 0 };
         }
-        if let Some(signal) = interrupt.signal() {
-            return Ok(if guest.is_some() { SIGNALLED + signal } else { 0 });
+        if let Some(status) = guest.as_mut().and_then(|guest| guest.poll(&helpers(&cluster))) {
+            return Ok(status);
         }
         match listener.accept() {
             Ok((stream, _)) if !answer(&stream, &mut cluster) => {
                 _stopper = stream;
-                return Ok(0);
+                break 0;
             }
             Ok(_) => {}
             Err(_) => std::thread::sleep(POLL),
         }
+    };
+    // A command that makes a request while it shuts down must get an error instead of waiting for the answer.
+    drop(listener);
+    if let Some(guest) = &mut guest {
+        guest.terminate(&helpers(&cluster));
     }
+    Ok(status)
 }
 
 /// The message for any failure to listen on the control socket. Its advice assumes that the path is too long.

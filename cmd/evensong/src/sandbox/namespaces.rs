@@ -27,18 +27,22 @@ const MARKER: &str = "isolated";
 const KINDS: [&str; 4] = ["user", "net", "ipc", "mnt"];
 const OWN: &str = "/proc/self/ns";
 
-const FORBIDDEN: &str = "This host forbids or restricts user namespaces: see the sysctls user.max_user_namespaces, \
-    kernel.unprivileged_userns_clone and kernel.apparmor_restrict_unprivileged_userns, or the container's settings.\n\
-    Root with CAP_SYS_ADMIN needs none, so try sudo. Without root, omit --isolate for a dynamically linked program, or \
-    start a daemon with foreign_ipc: yes, as ISOLATION in `man evensong` shows";
+const ADVICE_FOR_USER: &str = "This host forbids or restricts user namespaces: see the sysctls \
+    user.max_user_namespaces, kernel.unprivileged_userns_clone and kernel.apparmor_restrict_unprivileged_userns, or \
+    the container's settings.\nRoot on a host needs none, so try sudo there.";
+const ADVICE_FOR_ROOT: &str = "Root needs CAP_SYS_ADMIN for that, which a container lacks by default: start the \
+    container with that capability, and without a security profile that forbids mounts.";
+const OTHER_WAYS: &str = "Or omit --isolate for a dynamically linked program, or start a daemon with \
+    foreign_ipc: yes, as ISOLATION in `man evensong` shows";
 
 /// Moves this process into new namespaces. The paths in `needed` stay visible there.
 pub fn create(directory: &Directory, needed: &[PathBuf]) -> Result<(), String> {
+    let advice = if geteuid().is_root() { ADVICE_FOR_ROOT } else { ADVICE_FOR_USER };
     // Some security modules allow a user namespace, but deny the first use of its privileges.
     leave_host()
         .and_then(|()| mounts::stop_propagation())
         .and_then(|()| enable_loopback())
-        .map_err(|error| format!("Cannot create the namespaces for --isolate: {error}.\n{FORBIDDEN}"))?;
+        .map_err(|error| format!("Cannot create the namespaces for --isolate: {error}.\n{advice}\n{OTHER_WAYS}"))?;
     mounts::hide_host(needed, &directory.node(super::FIRST_NODE))?;
     let marker = directory.path().join(MARKER);
     identity(OWN, "net")

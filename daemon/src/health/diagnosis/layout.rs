@@ -31,6 +31,8 @@ pub struct Layout {
     pub nodes: BTreeMap<u32, Listed>,
     /// Whether any node may join, because there is no nodelist.
     pub discovery: bool,
+    /// Whether the nodes are those of `evensong sandbox`.
+    pub is_sandbox: bool,
 }
 
 impl Layout {

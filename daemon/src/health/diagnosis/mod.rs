@@ -9,6 +9,7 @@ mod absent;
 mod layout;
 mod links;
 mod members;
+mod sandbox;
 
 use evensong_core::health::Diagnosis;
 use evensong_core::service::votequorum::info_flag;
@@ -163,6 +164,9 @@ pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
     // If a link or delivery problem exists, retransmits are only its symptom.
     let is_explained = problems.iter().any(|problem| problem.link.is_some() || problem.kind == Kind::Delivery);
     problems.extend(members::problems(cluster).into_iter().filter(|it| it.kind != Kind::Retransmits || !is_explained));
+    if cluster.layout.is_sandbox {
+        problems = problems.into_iter().map(sandbox::advise).collect();
+    }
     problems.sort_by_key(|problem| problem.severity);
     problems.into_iter().take(PROBLEMS_MAX).map(Problem::printable).collect()
 }
