@@ -1,8 +1,8 @@
 //! The user's command in a sandbox, and the processes that it starts.
 //!
 //! The command shares the sandbox's process group, so that it can use the terminal, and Ctrl-C reaches it directly. The
-//! sandbox adopts the command's orphans. It can therefore keep the daemons running until the last process of an
-//! interrupted command has ended, even if a wrapper script has exited first.
+//! sandbox adopts the command's orphans. If a wrapper script exits at once on Ctrl-C, the program that it has
+//! started can therefore still shut down in order, for up to `GRACE`.
 
 use std::fs;
 use std::io;
@@ -28,7 +28,11 @@ pub struct Guest {
     /// A shell in the sandbox's process group, which only waits. The kernel does not say whether a signal went to one
     /// process or to its group, but this process dies only in the second case.
     witness: Option<Child>,
+    /// The children that the sandbox had before the command. Some may stem from the shell that it replaced, such as the
+    /// reader of its output.
+    earlier: Vec<Pid>,
     was_interrupted: bool,
+    exited_at: Option<Instant>,
 }
 
 impl Guest {
@@ -36,12 +40,13 @@ impl Guest {
         // If this fails, orphans go to the init process as usual.
         let _ = nix::sys::prctl::set_child_subreaper(true);
         signals.leave_interrupts_to_command();
+        let earlier = Vec::from_iter(parents().into_iter().filter(|(_, of)| *of == getpid()).map(|(child, _)| child));
         let child = end_with_sandbox(&mut program, Signal::SIGTERM).spawn();
         let child = child.map_err(|error| not_run(&program, &error))?;
-        Ok(Guest { child, signals, witness: start_witness().ok(), was_interrupted: false })
+        Ok(Guest { child, signals, witness: start_witness().ok(), earlier, was_interrupted: false, exited_at: None })
     }
 
-    /// Returns the command's exit status, as a shell reports it, once it has ended. `helpers` are the sandbox's other
+    /// Returns the command's exit status, as a shell reports it, once it has ended. It never blocks. `helpers` are the sandbox's other
     /// child processes.
     pub fn poll(&mut self, helpers: &[u32]) -> Option<u8> {
         let status: Option<ExitStatus> = self.child.try_wait().ok().flatten();
@@ -55,12 +60,16 @@ impl Guest {
             self.reap_and_list(helpers);
         }
         let status = status?;
-        if self.was_interrupted {
-            self.wait_for_all(None, helpers);
-            self.terminate(helpers);
+        let exited_at = *self.exited_at.get_or_insert_with(Instant::now);
+        if self.was_interrupted && exited_at.elapsed() < GRACE && !self.reap_and_list(helpers).is_empty() {
+            return None;
         }
         let code = status.code().or(status.signal().map(|signal| i32::from(SIGNALLED) + signal));
         Some(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+    }
+
+    pub fn was_interrupted(&self) -> bool {
+        self.was_interrupted
     }
 
     /// Ends the command and all its processes, first with SIGTERM and then with SIGKILL.
@@ -98,7 +107,7 @@ impl Guest {
     /// Reaps the orphans that have exited, and lists the command and all processes that descend from it.
     fn reap_and_list(&mut self, helpers: &[u32]) -> Vec<Pid> {
         let own = [self.child.id()].into_iter().chain(self.witness.as_ref().map(Child::id));
-        let known = Vec::from_iter(own.chain(helpers.iter().copied()).map(pid_of));
+        let known = Vec::from_iter(own.chain(helpers.iter().copied()).map(pid_of).chain(self.earlier.clone()));
         let parents = parents();
         let children_of = |parent: Pid| parents.iter().filter(move |(_, of)| *of == parent).map(|(child, _)| *child);
         let is_running = |orphan: &Pid| waitpid(*orphan, Some(WaitPidFlag::WNOHANG)).is_ok_and(|it| it.pid().is_none());

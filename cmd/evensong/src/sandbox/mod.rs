@@ -165,8 +165,13 @@ fn serve(Options { setup, command, .. }: &Options) -> Result<u8, String> {
         if let Some(signal) = signals.stop() {
             break if guest.is_some() { SIGNALLED + signal } else { 0 };
         }
-        if let Some(status) = guest.as_mut().and_then(|guest| guest.poll(&helpers(&cluster))) {
-            return Ok(status);
+        if let Some(guest) = &mut guest {
+            match guest.poll(&helpers(&cluster)) {
+                Some(status) if guest.was_interrupted() => break status,
+                // A command that has ended by itself may have left a process on purpose, such as a build server.
+                Some(status) => return Ok(status),
+                None => {}
+            }
         }
         match listener.accept() {
             Ok((stream, _)) if !answer(&stream, &mut cluster) => {

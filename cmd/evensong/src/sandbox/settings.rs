@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 /// The keys and sections on which the sandbox itself relies, each with the reason or the alternative.
-const RESERVED: [(&str, &str); 7] = [
+const RESERVED: [(&str, &str); 8] = [
     ("nodelist", "use --nodes"),
     ("evensong.local_node", "use --nodes"),
     ("evensong.single_node", "use --nodes 1"),
     ("evensong.foreign_ipc", "use --isolate"),
     ("totem.transport", "split and pause need knet"),
     ("totem.interface.linknumber", "the nodes have only link 0"),
+    ("logging.to_stderr", "that is the log which the sandbox shows and keeps"),
     ("resources.watchdog_device", "a killed node would reset this host"),
 ];
 
