@@ -39,11 +39,13 @@ fn problem(line: &str) -> Option<String> {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn odd_lines_of_the_seed_list() {
     run_lines(0);
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn even_lines_of_the_seed_list() {
     run_lines(1);
 }

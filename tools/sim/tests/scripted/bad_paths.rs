@@ -55,6 +55,7 @@ fn assert_quorum_returns(history: &History, start: f64) {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_restarted_node_is_back_at_most_3_s_later_than_on_corosync_although_joins_displace_the_statuses() {
     let steps = "at 4: limit 1 to 25 packets/s\nat 12: stop 2\nat 16: start 2\nend at 40";
     let [evensong, corosync] = [Engine::Evensong, Engine::Corosync].map(|engine| median_return(steps, 16.0, engine));
@@ -62,23 +63,27 @@ fn a_restarted_node_is_back_at_most_3_s_later_than_on_corosync_although_joins_di
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn healthy_nodes_usually_get_quorum_within_3_s_although_a_lossy_node_outranks_them() {
     let time = median_return("at 4: lose 60% 1 - *\nat 12: hang 2 for 10\nend at 48", 22.0, Engine::Evensong);
     assert!(time <= 3.0, "{time} s");
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn nodes_that_a_merge_with_a_lossy_node_keeps_apart_meet_within_35_s() {
     let time = wait(&rare_run("merge-with-a-lossy-node-delays-another", 32), 2, 22.0, unites);
     assert!(time.is_some_and(|time| (3.0..=35.0).contains(&time)), "this seed must need the exception: {time:?}");
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_ring_whose_lossy_member_delays_an_admission_has_quorum_again_within_35_s() {
     assert_quorum_returns(&rare_run("merge-with-a-lossy-node-delays-another", 309), 25.0);
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_without_quorum_that_merges_with_a_lossy_one_delivers_again_within_35_s() {
     let gap = longest_gap(&rare_run("merge-with-a-lossy-node-delays-another", 115), 2, 70.0);
     assert!((20.0..=35.0).contains(&gap), "this seed must need the exception: {gap} s");
@@ -87,6 +92,7 @@ fn a_node_without_quorum_that_merges_with_a_lossy_one_delivers_again_within_35_s
 /// The port of node 5 passes most status requests, but not the bursts of a recovery. The others must give that node up
 /// instead of forming the same ring forever. corosync's long gaps are the reason why no fixed time is the bound here.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn an_overloaded_port_stalls_a_healthy_node_for_35_s_no_more_often_than_on_corosync() {
     let scenario = named("limited-port-blocks-a-recovery");
     let is_long = |engine, seed| longest_gap(&play(&scenario, engine, seed), 1, 90.0) > 35.0;
@@ -122,6 +128,7 @@ fn assert_not_significantly_more([evensong, corosync]: [usize; 2]) {
 /// While node 2 is away, the ring needs the vote of node 1, whose port is overloaded. Node 3 must get the vote of
 /// node 2 instead when that is back, although node 1 competes for it.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_healthy_node_beside_an_overloaded_one_lacks_service_for_35_s_no_more_often_than_on_corosync() {
     let faults = ["at 12: hang 2 for 10", "at 10: stop 2\nat 14: start 2"];
     let schedule = |rate, fault| format!("nodes 3\nat 4: limit 1 to {rate} packets/s\n{fault}\nend at 120");
@@ -132,6 +139,7 @@ fn a_healthy_node_beside_an_overloaded_one_lacks_service_for_35_s_no_more_often_
 /// Node 2 was rejected for its hang, and cannot be a candidate while node 1 keeps that change from completing. Node 3
 /// must count its vote all the same. Proxmox HA resets a node after 50 s without service.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_resumed_node_ends_the_stall_beside_an_overloaded_port_although_the_paths_have_jitter() {
     let steps = "at 0: delay 0.005 to 0.1 * - *\nat 4: limit 1 to 10 packets/s\nat 12: hang 2 for 10\nend at 120";
     let is_reset = |run: &History| longest_outage(run, 3, 120.0) > 50.0;
@@ -140,6 +148,7 @@ fn a_resumed_node_ends_the_stall_beside_an_overloaded_port_although_the_paths_ha
 
 /// A long timeout must not make the answers of node 2 so rare that its vote no longer counts.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_resumed_node_ends_the_stall_beside_an_overloaded_port_with_a_long_token_timeout() {
     let steps = "at 4: limit 1 to 5 packets/s\nat 12: hang 2 for 80\nend at 500";
     let never_serves_again = |run: &History| longest_outage(run, 3, 500.0) >= 500.0 - 12.0;
@@ -148,6 +157,7 @@ fn a_resumed_node_ends_the_stall_beside_an_overloaded_port_with_a_long_token_tim
 
 /// Node 2 is cut off, and reaches only the candidate. Nodes 1 and 3 need that vote, although their path to it is lossy.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_ring_leaves_no_lossy_candidate_to_a_node_that_it_does_not_help() {
     let steps = "at 0: stop 4\nat 2: lose 30% 1 - 4\nat 3: cut 2 - 1,3 for 9.8\nat 5: start 4\nend at 40";
     let loses_quorum = |run: &History| wait(run, 3, 0.0, |view| !view.quorate).is_some();
@@ -159,6 +169,7 @@ fn a_ring_leaves_no_lossy_candidate_to_a_node_that_it_does_not_help() {
 /// corosync's stand-in keeps the quorum of node 3 here, but delivers nothing. Evensong must give that node service as
 /// often as the stand-in gives it quorum.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_cut_off_node_usually_does_not_take_the_candidate_from_a_majority() {
     let steps = "at 0: stop 1\nat 2: lose 20% 1 - 2 for 12\nat 3: cut 4 - 2,3\nat 5: start 1\nend at 60";
     let schedules = [format!("nodes 4\ndevice sync_timeout 30\n{steps}")];
@@ -171,6 +182,7 @@ fn a_cut_off_node_usually_does_not_take_the_candidate_from_a_majority() {
 
 /// The comparison of the scenario files needs every run to be worse. A median also shows what happens in most runs.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn beside_an_overloaded_port_a_return_usually_takes_at_most_one_gap_longer_than_on_corosync() {
     let steps = "at 4: limit 1 to 15 packets/s\nat 12: hang 2 for 10\nend at 60";
     let [evensong, corosync] = [Engine::Evensong, Engine::Corosync].map(|engine| median_return(steps, 22.0, engine));

@@ -162,6 +162,7 @@ fn assert_like_corosync(hosts: usize, seeds: u32, fault: impl Fn(Case, &mut Scen
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_that_receives_nothing_costs_no_more_than_on_corosync() {
     for hosts in [3, 5] {
         assert_like_corosync(hosts, 32, |case, scenario| scenario.world.cut_where(|_, to| to == case.bad));
@@ -170,6 +171,7 @@ fn a_node_that_receives_nothing_costs_no_more_than_on_corosync() {
 
 /// Guards against one node with heavy packet loss stopping all delivery.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_lossy_node_costs_no_more_than_on_corosync() {
     assert_like_corosync(3, 120, |case, scenario| {
         let loss = [30, 50, 80, 90, 95][case.seed as usize % 5];
@@ -178,6 +180,7 @@ fn a_lossy_node_costs_no_more_than_on_corosync() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_broken_path_costs_no_more_than_on_corosync() {
     assert_like_corosync(4, 32, |case, scenario| {
         let other = (case.bad + 1) % case.hosts;
@@ -187,6 +190,7 @@ fn a_broken_path_costs_no_more_than_on_corosync() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_cut_during_loss_on_all_links_costs_no_more_than_on_corosync() {
     assert_like_corosync(3, 32, |case, scenario| {
         scenario.world.network.for_all(|link| link.loss = 400_000);
@@ -223,6 +227,7 @@ fn trickle(case: Case, slow: &[usize]) {
 
 /// Guards against a cut-off node keeping quorum while old frames arrive.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn old_frames_do_not_keep_a_node_on_its_ring() {
     for knet in [false, true] {
         Case::all(3, 1, Corosync::Nowhere, knet).for_each(|case| trickle(case, &[case.bad]));
@@ -235,6 +240,7 @@ fn old_frames_do_not_keep_a_node_on_its_ring() {
 /// restarted after a crash, and so assume that their previous daemons promised not to remove host 2 yet. Forming a ring
 /// of all nodes must end those promises, so that hosts 0 and 1 keep quorum when host 2 stops.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_classic_ring_of_all_nodes_ends_the_promises_that_a_restarted_daemon_has_inherited() {
     let options = Options { plain_hosts: 1, ..evensong_sim::failover::options(3, None) };
     let mut scenario = Scenario { world: World::new(options, 0) };

@@ -19,6 +19,7 @@ fn losers(steps: &str) -> Vec<usize> {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_silence_that_has_ended_does_not_decide_a_conflict() {
     assert_eq!(losers("nodes 4; at 1: cut 3 - 2,4; at 1.5: hang 2 for 5.5"), [3]);
     assert_eq!(losers("nodes 5; at 1: cut 3 - 2,4,5; at 1.5: pause 2 for 6.5"), [3]);
@@ -26,6 +27,7 @@ fn a_silence_that_has_ended_does_not_decide_a_conflict() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn members_that_have_seen_different_silences_remove_the_same_node() {
     let losers = losers("nodes 4; at 1: cut 2 - 3; at 1: cut 1 - 2 for 5.5; at 1: cut 4 - 3 for 5.5");
     assert!(losers == [2] || losers == [3], "{losers:?}");
@@ -34,6 +36,7 @@ fn members_that_have_seen_different_silences_remove_the_same_node() {
 /// A busy host can delay one node of a pair just as a split ends. Neither of these rings has a quorum to save
 /// by admitting the other node at once: the first wins the tie, and node 1 of the second has been removed.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_rescue_that_saves_no_quorum_waits_for_both_nodes_of_a_pair() {
     let timers = "transport udpu; token 2; failure_timeout 3; token_coefficient 0";
     let tie = "at 0.037: cut 1,3 - 2,4; at 2.884: heal; at 2.884: pause 2 for 0.038";
@@ -51,6 +54,7 @@ fn a_rescue_that_saves_no_quorum_waits_for_both_nodes_of_a_pair() {
 /// Node 3 can follow the rescue of node 1 only when node 2 has released it from its promise. Node 2 forms its own ring
 /// at the moment of its last request to node 3, and must not hold that news back until the request is answered.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn the_loser_of_a_conflict_announces_its_ring_in_time_for_the_rescue_of_the_winner() {
     let scenario = scenario("nodes 5; at 0: stop 4; at 1: stop 5; at 3: cut 1 - 2; at 5: start 4,5; end at 25");
     for seed in 0..10 {
@@ -63,6 +67,7 @@ fn the_loser_of_a_conflict_announces_its_ring_in_time_for_the_rescue_of_the_winn
 /// The promises of all members have lapsed in both schedules, but none has gone on without node 1. Its quorum therefore
 /// continues if it admits at once the one waiting node that it reaches.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_survivor_that_no_member_has_removed_keeps_quorum_with_one_node_of_a_pair() {
     let failure = "at 0: cut 1,2 - 3,4; at 15: power-off 2; at 18: heal 1 - 4; end at 45";
     let pause =
@@ -80,6 +85,7 @@ fn a_survivor_that_no_member_has_removed_keeps_quorum_with_one_node_of_a_pair() 
 /// Node 3 steps down during a pause of node 1 that is shorter than the failure timeout. Node 2 will not come back, and
 /// corosync keeps quorum here.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_resumed_node_keeps_quorum_with_those_former_members_that_answer() {
     let cluster = "nodes 4; auto_tie_breaker; token 2; token_coefficient 0; failure_timeout 3";
     let steps = "at 0: cut 1,2,3 - 4; at 6.084: heal; at 6.917: cut 2 - *; at 7.504: pause 1 for 2.583";
@@ -90,6 +96,7 @@ fn a_resumed_node_keeps_quorum_with_those_former_members_that_answer() {
 /// Node 2 resumes and rejects node 1, which has paused meanwhile. Node 4 has missed node 1 for just long enough to
 /// follow, and node 3 for 0.2 s less. Then node 2 steps down, which leaves node 4 as the only accuser.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_member_follows_a_second_accuser_of_a_silent_node() {
     let cluster = "nodes 4; auto_tie_breaker; transport udpu; token 2; failure_timeout 3; token_coefficient 0";
     let steps = "at 0.041940108: pause 2 for 2.7; at 1.751042473: pause 1 for 2.7; end at 8";
@@ -103,6 +110,7 @@ fn a_member_follows_a_second_accuser_of_a_silent_node() {
 
 /// Nodes 2 and 4 have not heard node 1 for the failure timeout, but node 3 has missed it for only a third of that.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_returning_minority_cannot_have_a_briefly_paused_node_removed() {
     assert_eq!(losers("nodes 4; auto_tie_breaker; at 0: cut 2,4 - 1,3 for 8.8; at 6.5: pause 1 for 4"), [2, 4]);
 }

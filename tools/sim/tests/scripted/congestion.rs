@@ -20,6 +20,7 @@ fn shaped(nodes: usize, programs: Vec<Spec>, links: Reshape) -> Options {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_burst_on_slow_links_keeps_the_ring() {
     for (nodes, mbit, token, plain_hosts) in [(5, 10, 3000, 0), (5, 10, 1000, 0), (5, 100, 1000, 0), (3, 10, 1000, 1)] {
         let programs = (0..nodes).map(|host| Spec { count: 1, ..Spec::sender(host, 1, 1, 1_000_000) }).collect();
@@ -35,6 +36,7 @@ fn a_burst_on_slow_links_keeps_the_ring() {
 /// With corosync in the ring, frames may have 64 KiB. Sending 17 of them (corosync's `max_messages`) to both peers in
 /// one token visit would take 1.8 s at 10 Mbit/s, longer than the token timeout of 1 s.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
     let programs = vec![Spec { count: 30, ..Spec::sender(1, 1, FLOOD, 100_000) }, Spec::reader(0, 1)];
     let options = Options { plain_hosts: 1, ..shaped(3, programs, all_links(Side::Uplink, 10, DEEP_KB)) };
@@ -53,6 +55,7 @@ fn beside_corosync(size: u32, links: Reshape) -> Options {
 
 /// Each run lasts as long as the link needs for 5 MB, and must deliver more than half of that.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn knet_frames_beside_corosync_shrink_on_slow_and_lossy_paths() {
     for (size, mbit, queue_kb, loss) in [(1000, 10, 256, 0), (500_000, 10, 64, 0), (60_000, 100, DEEP_KB, 10_000)] {
         let mut options = beside_corosync(size, all_links(Side::Port, mbit, queue_kb));
@@ -66,6 +69,7 @@ fn knet_frames_beside_corosync_shrink_on_slow_and_lossy_paths() {
 
 /// The socket buffers hold only one frame of 64 KiB, and the switch queue holds none.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn small_socket_buffers_beside_corosync_do_not_enlarge_frames() {
     let mut links = all_links(Side::Port, 100, 64);
     links.shape.burst = 0;
@@ -75,6 +79,7 @@ fn small_socket_buffers_beside_corosync_do_not_enlarge_frames() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_mixed_knet_ring_keeps_corosyncs_rate_without_its_drops() {
     for queue_kb in [128, DEEP_KB] {
         let options = beside_corosync(60_000, all_links(Side::Port, 100, queue_kb));
@@ -88,6 +93,7 @@ fn a_mixed_knet_ring_keeps_corosyncs_rate_without_its_drops() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_shallow_switch_queue_is_not_overrun() {
     for (mbit, queue_kb, size) in [(100, 128, 60_000), (10, 64, 1000), (1000, 256, 20_000)] {
         let programs = vec![Spec::sender(0, 1, FLOOD, size), Spec::reader(2, 1), Spec::sender(2, 2, 20, 100)];
@@ -141,6 +147,7 @@ fn with_queued(percent: u64, mut options: Options) -> Options {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
     for side in [Side::Uplink, Side::Port] {
         let mut options = slowing_down(3, all_links(side, 10, DEEP_KB));
@@ -155,6 +162,7 @@ fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
 /// token timeout. Each run lasts 0.5 s longer than that limit, so the sender stays only if its queue has drained by
 /// then.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_stall_limit() {
     for (mbit, knet, token, stays) in
         [(4, false, 3000, true), (1, false, 3000, true), (2, true, 3000, true), (1, false, 1000, false)]
@@ -170,6 +178,7 @@ fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_sta
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_queue_that_outlasts_the_lease_breaks_the_ring_safely() {
     for side in [Side::Uplink, Side::Port] {
         let options = Options { steady: false, ..slowing_down(3, all_links(side, 1, DEEP_KB)) };
@@ -181,6 +190,7 @@ fn a_queue_that_outlasts_the_lease_breaks_the_ring_safely() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_link_that_suddenly_slows_down_keeps_the_ring() {
     for side in [Side::Uplink, Side::Port] {
         for (senders, mbit, host) in [(3, 10, None), (3, 1, None), (1, 2, None), (2, 1, Some(0)), (3, 1, Some(2))] {
@@ -195,6 +205,7 @@ fn a_link_that_suddenly_slows_down_keeps_the_ring() {
 
 /// Pings wait behind the data, so the knet links time out. The ring must survive that too.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_knet_link_that_suddenly_slows_down_keeps_the_ring() {
     for side in [Side::Uplink, Side::Port] {
         for (senders, mbit, host, links) in
@@ -210,6 +221,7 @@ fn a_knet_link_that_suddenly_slows_down_keeps_the_ring() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_that_is_cut_off_while_a_visit_drains_notices_within_the_failure_timeout() {
     let mut options = Options { steady: false, ..slowing_down(1, all_links(Side::Uplink, 1, DEEP_KB)) };
     (options.totem.token, options.totem.failure_timeout) = (Some(1000), Some(4000));
@@ -221,6 +233,7 @@ fn a_node_that_is_cut_off_while_a_visit_drains_notices_within_the_failure_timeou
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_small_receive_buffer_is_not_overrun() {
     let mut options = Options::with_programs(3, vec![Spec::sender(2, 1, FLOOD, 1000), Spec::reader(0, 1)]);
     (options.slow_hosts, options.slow, options.socket_buffer) = (2, 5000, 128 << 10);
@@ -231,6 +244,7 @@ fn a_small_receive_buffer_is_not_overrun() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_busy_sender_does_not_starve_a_light_sender_on_its_node() {
     for (max_messages, plain_hosts, evs) in [(Some(20), 0, false), (None, 1, false), (None, 0, true)] {
         let pair = |host| [Spec::sender(host, 1, 1000, 20_000), Spec { evs, ..Spec::sender(host, 2, 20, 100) }];
@@ -246,6 +260,7 @@ fn a_busy_sender_does_not_starve_a_light_sender_on_its_node() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn flooding_clients_and_nodes_share_the_link() {
     for hosts in [[0, 0, 0], [0, 1, 2]] {
         let sizes = [100_000, 20_000, 3000];
@@ -281,6 +296,7 @@ fn repeated_burst_ms(scenario: &Scenario) -> u64 {
 /// 5, the representative holds the token between the bursts. The first burst of a ring is not counted: it takes several
 /// times as long, because the window has yet to grow.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
     for (unchanged, token) in [(30, 3650), (5, 3650), (30, 1650), (30, 1000)] {
         let mut udpu = bursts(1, 5, 20);
@@ -296,6 +312,7 @@ fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn an_idle_ring_notices_a_longer_path() {
     let mut options = bursts(1, 3, 0);
     options.programs[0].start = 6 * Spec::START;
@@ -307,6 +324,7 @@ fn an_idle_ring_notices_a_longer_path() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_loaded_ring_notices_a_longer_path() {
     for (senders, plain_hosts) in [(1, 0), (3, 0), (1, 1)] {
         let programs = (0..senders).map(|nth| Spec::sender(2 - nth, 1, FLOOD, 200_000)).collect();
@@ -324,6 +342,7 @@ fn a_loaded_ring_notices_a_longer_path() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_remembered_window_keeps_the_ring_on_a_link_that_has_slowed_down() {
     for mbit in [10, 1] {
         let mut options = bursts(1, 3, 20);
@@ -337,6 +356,7 @@ fn a_remembered_window_keeps_the_ring_on_a_link_that_has_slowed_down() {
 /// A flood opens the congestion window at 1 Gbit/s. The links drop to 10 Mbit/s while the ring is nearly idle, and a
 /// burst follows.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_window_from_before_a_pause_is_not_used_on_a_slower_link() {
     for (beside_corosync, most_ms) in [(false, 70.0), (true, 200.0)] {
         let (flood, burst) = (Spec::sender(1, 1, FLOOD, 100_000), Spec::sender(1, 2, FLOOD, 100_000));

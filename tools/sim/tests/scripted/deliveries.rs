@@ -11,6 +11,7 @@ use evensong_sim::workload::{Spec, FLOOD};
 /// Every second host is limited to one output per 20 µs, or to eight per 300 µs. A random fault can therefore occur
 /// when a node has delivered only some of the ordered messages.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn faults_strike_between_any_two_deliveries() {
     for profile in [Profile::Mixed, Profile::Membership, Profile::Saf] {
         for seed in 1..=u64::from(rounds(48)) {
@@ -23,6 +24,7 @@ fn faults_strike_between_any_two_deliveries() {
 
 /// Hosts 0 and 2 deliver at most 10,000 messages per second (10 per millisecond).
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_that_delivers_slowly_slows_the_senders_and_keeps_the_ring() {
     for loss in [0, 10_000] {
         let mut options = Options::with_programs(3, vec![Spec::sender(1, 1, FLOOD, 8), Spec::reader(0, 1)]);

@@ -86,6 +86,7 @@ impl Case {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_killed_daemon_is_out_in_half_a_second() {
     for case in Case::all() {
         let mut scenario = case.settled();
@@ -96,6 +97,7 @@ fn a_killed_daemon_is_out_in_half_a_second() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_silent_host_is_out_half_a_second_after_the_failure_timeout() {
     for case in Case::all() {
         let mut scenario = case.settled();
@@ -107,6 +109,7 @@ fn a_silent_host_is_out_half_a_second_after_the_failure_timeout() {
 
 /// The second host fails 1 s after the first. Both must be out half a second after the second host's failure timeout.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_second_silent_host_adds_only_its_delay() {
     for case in Case::all() {
         let mut scenario = case.settled();
@@ -119,6 +122,7 @@ fn a_second_silent_host_adds_only_its_delay() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_that_is_cut_off_briefly_stays() {
     for case in Case::all() {
         let ms = if case.setting.is_some() { 400 } else { case.failure_ms() * 3 / 4 };
@@ -128,6 +132,7 @@ fn a_node_that_is_cut_off_briefly_stays() {
 
 /// These are the times of `docs/concepts/FAILOVER.md`, which are longer than the contract demands.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn three_nodes_survive_the_longest_documented_silence_and_hang() {
     for case in Case::all().filter(|case| case.nodes == 3) {
         let silence = if case.setting.is_some() { 650 } else { 6900 };
@@ -143,6 +148,7 @@ fn three_nodes_survive_the_longest_documented_silence_and_hang() {
 
 /// An exception of the contract. Host 1 restarts while host 2 is cut off, and host 0 has been down.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn without_a_quorum_provider_a_restarted_daemon_joins_at_once() {
     let mut scenario = Scenario::with(Options { quorum: Rule::None, ..options(3, None) });
     scenario.wait_for_one_ring(3000);
@@ -158,6 +164,7 @@ fn without_a_quorum_provider_a_restarted_daemon_joins_at_once() {
 
 /// An exception of the contract. In this run, a node that loses most packets confirms a safe message part by part.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn each_fragment_of_a_safe_message_may_add_one_bound_under_loss() {
     let options = Options::draw(9347, Profile::Failover, None);
     let fault = options.plan.expect("the profile has a plan").fault;
@@ -166,6 +173,7 @@ fn each_fragment_of_a_safe_message_may_add_one_bound_under_loss() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_stopped_daemon_stays() {
     for case in Case::all() {
         assert!(!case.measure_fault(NodeFault::Stall, if case.nodes == 3 { 6000 } else { 12_000 }).2, "{case:?}");
@@ -175,6 +183,7 @@ fn a_stopped_daemon_stays() {
 const FLAP: NodeFault = NodeFault::Flap { off: 4000 * MILLI, on: 4000 * MILLI, direction: Direction::Both };
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn without_a_budget_a_flapping_node_stays_and_the_ring_delivers_while_its_link_works() {
     for case in Case::all().filter(|case| case.setting.is_none() && case.bad == 1) {
         let (percent, _, is_removed) = case.measure_fault(FLAP, 80_000);
@@ -183,6 +192,7 @@ fn without_a_budget_a_flapping_node_stays_and_the_ring_delivers_while_its_link_w
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn with_a_budget_service_continues_while_a_node_flaps() {
     for case in Case::all() {
         let (percent, ..) = case.measure_with_budget(FLAP, 300_000);
@@ -194,6 +204,7 @@ fn with_a_budget_service_continues_while_a_node_flaps() {
 const LARGE: Case = Case { nodes: 64, setting: None, bad: 1 };
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn with_a_budget_a_large_ring_removes_a_node_that_flaps() {
     let mut options = LARGE.options();
     options.totem.stall_budget = Some(20_000 * 30_000 / 6600);
@@ -221,6 +232,7 @@ fn with_a_budget_a_large_ring_removes_a_node_that_flaps() {
 /// The outages are the longest silences that `docs/reference/LIMITS.md` says never remove a node: 0.65 s with a failure
 /// timeout of 1 s, and otherwise (0.99 × timeout) - 1 s.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_large_ring_survives_the_longest_documented_outage() {
     let hosts = Vec::from_iter(0..LARGE.nodes);
     for (setting, outage) in [(1000, 650), (6000, 4940)] {
@@ -243,12 +255,14 @@ fn a_large_ring_survives_the_longest_documented_outage() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_large_ring_removes_a_node_that_loses_30_percent() {
     let (percent, _, removed) = LARGE.measure_fault(NodeFault::Loss(30, Direction::In), 60_000);
     assert!(percent >= 75, "{percent} %, removed: {removed}");
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn service_continues_while_a_node_loses_30_percent() {
     Case::all().for_each(|case| case.assert_service(NodeFault::Loss(30, Direction::In), 95));
 }
@@ -256,6 +270,7 @@ fn service_continues_while_a_node_loses_30_percent() {
 /// Delivery may stop for the failure timeout plus 2 s. The messages in the rest of the 60 s must arrive on time;
 /// dividing that rest by 600 ms gives their percentage.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn service_continues_while_a_node_receives_nothing() {
     for case in Case::all() {
         case.assert_service(NodeFault::Cut(Direction::In), (60_000 - case.failure_ms() - 2000) / 600);
@@ -263,6 +278,7 @@ fn service_continues_while_a_node_receives_nothing() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn with_a_budget_a_lasting_fault_stalls_the_ring_for_at_most_45_seconds_in_ten_minutes() {
     for case in Case::all().filter(|case| case.nodes == 3) {
         for fault in [FLAP, NodeFault::Loss(80, Direction::Both), NodeFault::Loss(95, Direction::In)] {
@@ -273,6 +289,7 @@ fn with_a_budget_a_lasting_fault_stalls_the_ring_for_at_most_45_seconds_in_ten_m
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn only_the_node_whose_large_frames_are_lost_is_removed() {
     for case in Case::all().filter(|case| case.nodes == 3) {
         let mut options = case.options();
@@ -293,6 +310,7 @@ fn only_the_node_whose_large_frames_are_lost_is_removed() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn two_pauses_in_quick_succession_remove_neither_the_paused_node_nor_a_distant_one() {
     for (setting, one_way_ms) in [(None, 90), (Some(1000), 0), (Some(1000), 17)] {
         let mut scenario = Scenario::with(options(5, setting));
@@ -312,6 +330,7 @@ fn two_pauses_in_quick_succession_remove_neither_the_paused_node_nor_a_distant_o
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
     for (setting, one_way_ms) in [(None, 350), (Some(1500), 200)] {
         let mut scenario = Scenario::with(Case { nodes: 5, setting, bad: 0 }.options());
@@ -331,6 +350,7 @@ fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn seeds_that_once_failed() {
     // A healthy node and the bad node rejected each other, and the healthy one was removed.
     let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 27_189, 29_822];
@@ -347,6 +367,7 @@ fn seeds_that_once_failed() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_cut_between_a_member_and_a_joining_node_during_installation_keeps_the_other_members_in_the_majority() {
     let merging = || {
         let mut options = options(5, None);
@@ -377,6 +398,7 @@ fn a_cut_between_a_member_and_a_joining_node_during_installation_keeps_the_other
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
     // The guests are nodes that join during the fault. With two, the existing ring of three needs every node for
     // quorum. `passes` is the length in bytes of the longest frame that the bad path lets through.
@@ -408,6 +430,7 @@ fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
 
 /// `passes` is the length in bytes of the longest frame that the bad path lets through.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn slow_rotations_do_not_keep_a_node_whose_path_drops_large_frames() {
     for (passes, one_way_ms, outbound) in
         [(110, 1, false), (200, 1, true), (400, 1, true), (600, 1, false), (400, 10, false)]

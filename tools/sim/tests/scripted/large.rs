@@ -30,6 +30,7 @@ fn delivers(scenario: &mut Scenario) {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_hundred_nodes_survive_a_crash_and_a_partition() {
     let hosts = rounds(100) as usize;
     let mut scenario = many(hosts);
@@ -49,6 +50,7 @@ fn a_hundred_nodes_survive_a_crash_and_a_partition() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_ring_of_the_maximum_size_forms_and_loses_a_member() {
     let hosts = rounds(384) as usize;
     let mut scenario = many(hosts);
@@ -85,6 +87,7 @@ fn datagrams_behind_a_late_token(waiting: usize) -> u64 {
 /// A member that has a message to send asks for the token with hold cancels. If every such member sent them to all
 /// others, that traffic would delay the token further on hosts with busy CPUs.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn members_that_wait_for_a_late_token_add_little_traffic() {
     let [one, all] = [1, 64].map(datagrams_behind_a_late_token);
     assert!(all <= 2 * one, "{one} datagrams with one waiting member, {all} with all");
@@ -96,6 +99,7 @@ fn assert_targets(costs: Costs) {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_crash_costs_each_node_a_few_datagrams() {
     assert_targets(Costs::of(32));
 }

@@ -51,6 +51,7 @@ fn delivered(scenario: &mut Scenario) -> u64 {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn data_leaves_a_congested_or_lossy_link_once_and_returns_once() {
     let congested =
         |ramp, delay| Lane { congestion: Congestion { from: 0, ramp, delay, until: NEVER }, ..Lane::default() };
@@ -86,6 +87,7 @@ fn data_leaves_a_congested_or_lossy_link_once_and_returns_once() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn slight_loss_does_not_move_all_data_to_a_much_slower_link() {
     let mut options = options(Policy::Passive);
     options.knet.as_mut().expect("knet").links[1].delay = 75 * MILLI;
@@ -99,6 +101,7 @@ fn slight_loss_does_not_move_all_data_to_a_much_slower_link() {
 /// Each impairment lengthens the time for which a link must stay healthy before it is used again. Otherwise the data
 /// would change links twice in each of the 12 periods.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn recurring_congestion_moves_data_a_bounded_number_of_times() {
     let mut scenario = Scenario::loaded(options(Policy::Passive), 1000);
     let mut seen = Vec::new();
@@ -115,6 +118,7 @@ fn recurring_congestion_moves_data_a_bounded_number_of_times() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn the_rings_own_flood_impairs_no_link() {
     for side in [Side::Uplink, Side::Port] {
         let floods = [(1, 2, 20_000, 0), (3, 2, 20_000, 0), (3, 10, 64, 0), (2, 10, 20_000, 1)];
@@ -137,6 +141,7 @@ fn the_rings_own_flood_impairs_no_link() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_whose_only_link_loses_most_packets_stays_out() {
     for (seed, plain_hosts) in (1..=3).flat_map(|seed| [(seed, 1), (seed, 0)]).take(rounds(6) as usize) {
         let mut options = Options { seed, plain_hosts, ..Scenario::options(3) };

@@ -27,6 +27,7 @@ fn survives(fault: LinkFault, policy: Policy, redundant: bool, seconds: u64) {
 
 /// Users of corosync reported that one interface going down stopped both links.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn one_failed_link_changes_no_membership() {
     for policy in [Policy::Passive, Policy::Active, Policy::RoundRobin] {
         for fault in [
@@ -44,16 +45,19 @@ fn one_failed_link_changes_no_membership() {
 
 /// Users of corosync reported that a host stayed unreachable after its link had flapped.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn links_recover_after_hundreds_of_overlapping_cuts() {
     survives(LinkFault::Cut, Policy::Passive, false, rounds(150).into());
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn replayed_traffic_is_not_delivered_again() {
     survives(LinkFault::Replay, Policy::Active, false, 10);
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn key_rotation_changes_no_membership_and_loses_no_packet() {
     for fault in [LinkFault::Rekey, LinkFault::RekeyEach] {
         survives(fault, Policy::Passive, true, 20);
@@ -63,6 +67,7 @@ fn key_rotation_changes_no_membership_and_loses_no_packet() {
 /// Host 0 loads the new key at 5 s and host 1 at 25 s. The ring must last until 30 s after that second reload. Host 2
 /// gets the key only at 75 s.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_without_the_new_key_is_cut_off_after_30_s_and_returns_with_it() {
     for overhead in [Overhead::cbc_hmac(32), Overhead::NONE] {
         let mut options = over_knet(Scenario::options(3), KnetOptions::new(1));
@@ -91,6 +96,7 @@ fn a_node_without_the_new_key_is_cut_off_after_30_s_and_returns_with_it() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_seed_determines_the_run() {
     for seed in 1..=3 {
         let [first, second] = [(); 2].map(|()| run(Options::draw(seed, Profile::Links, None), 0));
@@ -113,6 +119,7 @@ fn churn(seed: u64, rule_off: Option<Mutation>, reverted: Option<usize>) -> Worl
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn no_nonce_repeats_under_a_session_key() {
     for seed in 1..=rounds(4).into() {
         let world = churn(seed, None, None);
@@ -128,6 +135,7 @@ fn no_nonce_repeats_under_a_session_key() {
 /// run repeats the first, with the same ring ids and counters, so only the other nodes' salts can make the session keys
 /// differ.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn no_key_repeats_when_one_node_is_reverted_with_its_generator() {
     let keys = |rule_off, reverted| {
         let world = churn(1, rule_off, reverted);
@@ -149,6 +157,7 @@ fn use_session(scenario: &mut Scenario) -> Vec<bool> {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn session_keys_need_a_cipher_and_all_members() {
     let cipher = Overhead::cbc_hmac(32);
     for (overhead, plain_hosts, used) in [(cipher, 0, true), (cipher, 1, false), (Overhead::hmac(20), 0, false)] {
@@ -161,6 +170,7 @@ fn session_keys_need_a_cipher_and_all_members() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn two_busy_rings_with_session_keys_merge() {
     for fast_membership in [false, true] {
         let mut options = over_knet(Scenario::options(4), KnetOptions::new(1));

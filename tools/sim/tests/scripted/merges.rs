@@ -35,6 +35,7 @@ fn moments() -> impl Iterator<Item = Scenario> {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_proposer_that_restarts_during_a_merge_is_back_within_3_s() {
     for mut scenario in moments() {
         scenario.kill(0);
@@ -45,6 +46,7 @@ fn a_proposer_that_restarts_during_a_merge_is_back_within_3_s() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn an_invited_node_that_pauses_during_a_merge_is_back_within_3_s_of_resuming() {
     for mut scenario in moments() {
         scenario.pause(1, 2000);
@@ -56,6 +58,7 @@ fn an_invited_node_that_pauses_during_a_merge_is_back_within_3_s_of_resuming() {
 /// Node 2 proposes the rescue while its statuses still list the silent node 1. Node 4 must accept that invitation,
 /// although it has to leave node 5 behind.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_rescue_replaces_a_silent_representative_in_one_change() {
     let steps = "at 0: cut 1,2,3 - 4,5\nat 15: heal 2,3 - 4\nat 18: power-off 1\nend at 45";
     let scenario = evensong_contract::parse(&format!("nodes 5\n{steps}")).expect("it is valid");
@@ -69,6 +72,7 @@ fn a_rescue_replaces_a_silent_representative_in_one_change() {
 /// A member tells the others of a candidate that does not hear them. On a limited port, such statuses to nodes that had
 /// already gone took the room that the next ring needed.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_waiting_candidate_causes_no_statuses_to_a_member_that_has_left() {
     let mut scenario = Scenario::with(options(5, None));
     scenario.wait_for_one_ring(3000);

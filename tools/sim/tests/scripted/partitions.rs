@@ -8,6 +8,7 @@ use evensong_sim::scenario::{rounds, Scenario};
 
 /// After a merge, clients received many configuration changes instead of one, with member lists that no node ever had.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn partitions_and_merges_cost_each_group_one_change() {
     let mut options = Scenario::options(3);
     options.load.cpg = 5;
@@ -30,6 +31,7 @@ fn partitions_and_merges_cost_each_group_one_change() {
 
 /// Two nodes were partitioned while the third died, and then rejected each other forever.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn two_nodes_merge_after_a_partition_in_which_the_third_died() {
     for round in 0..u64::from(rounds(30)) {
         let mut scenario = Scenario::new(3);
@@ -57,6 +59,7 @@ fn two_nodes_merge_after_a_partition_in_which_the_third_died() {
 
 /// Two nodes cannot reach each other, while the others reach both. corosync re-forms the ring again and again.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn one_broken_path_causes_at_most_three_membership_changes() {
     for (hosts, one, other) in [(3, 0, 2), (3, 0, 1), (3, 1, 2), (5, 0, 4), (5, 1, 2)] {
         for both in [true, false] {
@@ -83,6 +86,7 @@ fn one_broken_path_causes_at_most_three_membership_changes() {
 /// A node that was removed from the nodelist disrupted the others, which accepted its packets but sent it nothing. A
 /// one-way cut models that.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_that_receives_nothing_causes_at_most_three_membership_changes() {
     let mut scenario = Scenario::new(4);
     scenario.wait_for_one_ring(1500);
@@ -103,6 +107,7 @@ fn a_node_that_receives_nothing_causes_at_most_three_membership_changes() {
 /// corosync aborted on assertions when a network recovered. This runs half an hour of cuts, crashes and starts. After
 /// each repair, all nodes must form one ring.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn half_an_hour_in_which_something_fails_every_other_second() {
     let mut options = Scenario::options(3);
     options.load.think = 200_000_000;
@@ -128,6 +133,7 @@ fn half_an_hour_in_which_something_fails_every_other_second() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn the_quorum_device_keeps_one_half_quorate_and_votes_for_the_other_when_that_half_dies() {
     for master_wins in [false, true] {
         let fits = |rule: &Rule| {

@@ -13,6 +13,7 @@ fn by_turns(nodes: usize, length: f64, overlap: f64) -> Scenario {
 /// The ring may lose quorum meanwhile. A node that resumes takes its own pause for a long round trip, and is slow to
 /// blame the other one. It must: on a slow path, nodes that pause together keep each other only through that margin.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn all_nodes_are_together_within_the_timeout_and_2_s_after_the_last_pause() {
     for (length, overlap) in [3.1, 3.6, 4.0, 4.7, 5.3, 6.2].into_iter().flat_map(|it| [(it, 0.4), (it, 1.3)]) {
         for (nodes, seed) in [3, 5].into_iter().flat_map(|nodes| (0..5).map(move |seed| (nodes, seed))) {
@@ -25,6 +26,7 @@ fn all_nodes_are_together_within_the_timeout_and_2_s_after_the_last_pause() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn distant_nodes_that_pause_together_keep_quorum() {
     let steps = "nodes 3\nat 3.5: delay 0.3 3 - 1,2\nat 4.32 to 10 every 2.67: pause 1,2,3 for 2.47\nend at 35";
     let scenario = parse(steps).expect("it is valid");

@@ -30,6 +30,7 @@ fn probe(scenario: &mut Scenario) {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn an_idle_ring_is_prompt_after_each_kind_of_membership_change() {
     for seed in 0..u64::from(rounds(64)) {
         let hosts = 2 + seed as usize % 8;
@@ -54,6 +55,7 @@ fn an_idle_ring_is_prompt_after_each_kind_of_membership_change() {
 /// In a large ring, a sender's hold cancel goes only to the representative. If the token was lost, the member that must
 /// retransmit the token needs the cancel too, so the representative has to pass the cancel on.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_large_idle_ring_is_prompt() {
     for seed in 0..u64::from(rounds(64)) {
         let mut scenario = ring(20, 30, seed);
@@ -64,6 +66,7 @@ fn a_large_idle_ring_is_prompt() {
 
 /// The representative must not hold the token while a ring forms, however low `seqno_unchanged_const` is.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn an_early_token_hold_does_not_delay_ring_formation() {
     for seed in 0..u64::from(rounds(64)) {
         let hosts = 2 + seed as usize % 8;
@@ -82,6 +85,7 @@ fn an_early_token_hold_does_not_delay_ring_formation() {
 /// A corosync representative counts retransmitted tokens as idle rotations, so it holds the token sooner than the other
 /// nodes expect.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_ring_with_a_corosync_representative_is_prompt_after_a_pause() {
     for sender in [1, 2] {
         for rest in 0..u64::from(rounds(64)) {

@@ -45,6 +45,7 @@ fn has_holds(scenario: &Scenario, host: usize) -> bool {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn nobody_waits_for_a_stalled_reader_below_the_soft_limit() {
     for (host, incapable) in [(1, None), (0, None), (0, Some(0))] {
         let programs = [stalled(15_000), Spec { count: 3000, ..Spec::sender(host, 1, 200, 10_000) }];
@@ -58,6 +59,7 @@ fn nobody_waits_for_a_stalled_reader_below_the_soft_limit() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_transfer_of_128_mib_passes_a_member_that_stalls_for_30_s() {
     let transfer = Spec { count: 1343, ..Spec::sender(0, 1, 300, 100_000) };
     let scenario = Scenario::loaded(with_defaults(&[stalled(30_000), transfer, Spec::sender(2, 1, 5, 100)]), 30_100);
@@ -68,6 +70,7 @@ fn a_transfer_of_128_mib_passes_a_member_that_stalls_for_30_s() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_member_that_blocks_a_sender_for_30_s_stays_connected() {
     let readers = ReaderLimits { timeout: ReaderLimits::default().timeout, ..SMALL };
     let programs = [stalled(31_000), Spec { count: 500, ..Spec::sender(0, 1, 1000, 10_000) }];
@@ -78,6 +81,7 @@ fn a_member_that_blocks_a_sender_for_30_s_stays_connected() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_slow_member_blocks_only_the_heavy_sender_of_its_group() {
     for (host, evs) in [(0, false), (1, false), (2, true)] {
         let reader = Spec { read_time: 500 * MILLI, ..slow() };
@@ -93,6 +97,7 @@ fn a_slow_member_blocks_only_the_heavy_sender_of_its_group() {
 
 /// At 90 kB/s, the backlog passes the soft limit of 1 MiB after about 12 s, and the hard limit of 4 MiB after 47 s.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_light_sender_does_not_start_the_reader_timeout_and_sends_up_to_the_hard_limit() {
     let mut scenario = Scenario::loaded(with_small_limits(&[stalled(90_000), Spec::sender(0, 1, 9, 10_000)]), 45_000);
     assert!(has_holds(&scenario, 0) && !scenario.program(0).evicted);
@@ -102,6 +107,7 @@ fn a_light_sender_does_not_start_the_reader_timeout_and_sends_up_to_the_hard_lim
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_slow_reader_does_not_delay_other_groups() {
     let default = ReaderLimits::default();
     for (readers, incapable) in [(default, None), (default, Some(0)), (SMALL, None), (SMALL, Some(2))] {
@@ -118,6 +124,7 @@ fn a_slow_reader_does_not_delay_other_groups() {
 /// At 10 MB/s, the backlog reaches the soft limit after about 0.1 s, which blocks the sender. The reader's timeout of
 /// 1 s starts then, so it expires about 1.1 s into the stall.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_blocking_reader_is_disconnected_only_after_the_timeout() {
     for (host, evs) in [(0, false), (1, false), (0, true)] {
         for (ms, evicted) in [(1000, false), (1500, true)] {
@@ -131,6 +138,7 @@ fn a_blocking_reader_is_disconnected_only_after_the_timeout() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_fast_reader_paces_a_flood() {
     let programs = [Spec { read_time: MILLI / 10, ..Spec::reader(0, 1) }, Spec::sender(0, 1, FLOOD, 10_000)];
     let scenario = Scenario::loaded(Options::with_programs(1, programs.to_vec()), 300);
@@ -144,6 +152,7 @@ fn a_fast_reader_paces_a_flood() {
 /// compete. Here a reader at 20 MB/s must count as fast, and a sender at 5 MB/s as flooding. With fixed thresholds, no
 /// client would be fast enough for pacing, and the floods would take the reader to its soft limit.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn many_senders_are_paced_at_lower_rates() {
     for (rate, read_time) in [(FLOOD, MILLI / 2), (500, MILLI / 10)] {
         let mut programs = vec![Spec { read_time, ..Spec::reader(0, 1) }];
@@ -157,6 +166,7 @@ fn many_senders_are_paced_at_lower_rates() {
 
 /// The hard limit of 4 MiB holds about 420 messages of 10 kB.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn clients_send_from_their_callbacks_up_to_the_hard_limit() {
     for (senders, count, sent) in [(1, 400, 400..=400), (2, 200, 200..=200), (1, 1000, 420..=430)] {
         let sender = |host| Spec { in_callback: true, count, ..Spec::sender(host, 1, 1000, 10_000) };
@@ -169,6 +179,7 @@ fn clients_send_from_their_callbacks_up_to_the_hard_limit() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn senders_that_bypass_a_hold_from_their_callbacks_do_not_evict_its_reader() {
     let sender = |host| Spec { in_callback: true, count: 1000, ..Spec::sender(host, 1, 5000, 10_000) };
     let scenario = Scenario::loaded(with_small_limits(&[slow(), sender(0), sender(2)]), 3000);
@@ -178,6 +189,7 @@ fn senders_that_bypass_a_hold_from_their_callbacks_do_not_evict_its_reader() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_sender_that_ignores_holds_neither_evicts_a_slow_reader_nor_starves_its_group() {
     for size in [10_000, 300_000] {
         let reader = Spec { read_time: 500 * u64::from(size), ..slow() };
@@ -191,6 +203,7 @@ fn a_sender_that_ignores_holds_neither_evicts_a_slow_reader_nor_starves_its_grou
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_backlog_from_a_light_sender_does_not_delay_the_token_in_a_mixed_ring() {
     let programs = [stalled(90_000), Spec::sender(2, 1, 9, 10_000), Spec::sender(2, 2, 5, 100)];
     let scenario = Scenario::loaded(Options { incapable: Some(0), ..with_small_limits(&programs) }, 40_000);
@@ -203,6 +216,7 @@ fn a_backlog_from_a_light_sender_does_not_delay_the_token_in_a_mixed_ring() {
 /// corosync ignores holds, so the reader's node can slow it down only by delaying the token. With 64 KiB frames,
 /// corosync sends more in one token visit than the reader consumes during the longest such delay.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_corosync_sender_over_knet_does_not_evict_a_slow_reader() {
     let programs = [Spec { read_time: 20 * MILLI, ..slow() }, Spec::sender(0, 1, FLOOD, 10_000)];
     let options = Options { plain_hosts: 1, ..with_small_limits(&programs) };
@@ -213,6 +227,7 @@ fn a_corosync_sender_over_knet_does_not_evict_a_slow_reader() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_hold_ends_when_its_reader_exits_or_leaves() {
     for end in [End::Exit, End::Leave] {
         let reader = Spec { end: Some((Spec::START + 400 * MILLI, end)), ..stalled(60_000) };
@@ -225,6 +240,7 @@ fn a_hold_ends_when_its_reader_exits_or_leaves() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_hold_ends_with_a_partition_and_returns_with_the_merge() {
     let mut options = with_small_limits(&[stalled(60_000), Spec::sender(0, 1, 200, 10_000)]);
     (options.steady, options.readers.timeout) = (false, Span::from_millis(60_000));
@@ -243,6 +259,7 @@ fn a_hold_ends_with_a_partition_and_returns_with_the_merge() {
 /// The test varies the time of the restart to reach this case: the hold waits behind a safe message, and is then
 /// delivered in a transitional configuration that no longer has the reader's node.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_hold_does_not_survive_a_quick_restart_of_its_node() {
     for delay in (0..12).map(|step| step * MILLI / 4) {
         let programs = [

@@ -40,6 +40,7 @@ fn delivery(scenario: &mut Scenario, ms: u64) -> (u64, u64) {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn one_sender_fills_most_of_its_link_with_few_or_many_receivers() {
     for (nodes, percent) in [(3, 80), (8, 80), (16, 70)] {
         let mut scenario = Scenario::loaded(flood(nodes, 100, true), 400);
@@ -61,6 +62,7 @@ fn the_largest_transfer_of_pmxcfs_reaches_32_nodes_in_four_seconds() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn nothing_is_relayed_if_it_gains_nothing_or_a_member_lacks_support() {
     let relayed = |options| Scenario::loaded(options, 400).world.checker.relayed;
     assert_eq!(relayed(flood(4, 100, false)), 0);
@@ -74,6 +76,7 @@ fn nothing_is_relayed_if_it_gains_nothing_or_a_member_lacks_support() {
 /// drops frames, and nothing is delivered behind them until they have been retransmitted. The moment of the cut decides
 /// how many rotations that takes, so a single wait may be one rotation longer than corosync's.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn after_a_cut_senders_wait_no_longer_than_on_corosync_on_average() {
     let longest_wait = |plain_hosts, cut_at_ms| {
         let mut options = Options { plain_hosts, ..flood(8, 10, true) };
@@ -118,6 +121,7 @@ fn assert_returns_to_direct(extra: &[Spec], settle_ms: u64, change: impl Fn(&mut
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn relaying_ends_when_the_link_of_the_sender_becomes_the_fastest() {
     assert_returns_to_direct(&[], 8000, |scenario| {
         set_uplink(scenario, 1, 17);
@@ -128,6 +132,7 @@ fn relaying_ends_when_the_link_of_the_sender_becomes_the_fastest() {
 
 /// Only the frames of the second sender, on host 1, are relayed over the slow uplink of host 2.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn relaying_ends_when_another_sender_takes_over_and_is_faster_without() {
     let second = Spec { start: Spec::START + 1500 * MILLI, ..Spec::sender(1, 1, FLOOD, 20_000) };
     assert_returns_to_direct(&[second], 2000, |scenario| {
@@ -166,6 +171,7 @@ fn loss(percent: u32, direction: Direction) -> impl Fn(&mut Scenario) {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_bad_member_in_the_chain_does_no_more_harm_than_with_direct_sending() {
     assert_no_more_harm("crash", 1, |it| it.kill(2));
     assert_no_more_harm("5 % loss in", 1, loss(5, Direction::In));
@@ -216,6 +222,7 @@ fn a_bad_member_in_the_chain_is_contained() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn two_rings_that_relay_find_each_other() {
     let mut options = flood(6, 30, true);
     options.programs.push(Spec::sender(3, 1, FLOOD, 20_000));

@@ -40,6 +40,7 @@ fn outputs(recordings: &[Recording], is: impl Fn(&Output) -> bool) -> usize {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_under_faults_replays_to_the_same_outputs() {
     for profile in [Profile::Mixed, Profile::ReaderFaults, Profile::Saf] {
         let runs = Vec::from_iter((1..=8).map(|seed| record_and_replay(Options::draw(seed, profile, Some(3)))));
@@ -54,6 +55,7 @@ fn a_node_under_faults_replays_to_the_same_outputs() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_single_node_delivers_bursts_and_large_messages_in_place() {
     let world = record_and_replay(Options { fault_time: 3000 * MILLI, ..Scenario::options(1) });
     let seen = |is: fn(&Output) -> bool| outputs(&world.recordings, is);
@@ -68,6 +70,7 @@ fn a_single_node_delivers_bursts_and_large_messages_in_place() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_single_node_replays_bursts_that_flow_control_cuts_short() {
     let stalled = Spec { stall: (Spec::START, Spec::START + 300 * MILLI), ..Spec::reader(0, 1) };
     let mut options =

@@ -21,6 +21,7 @@ fn assert_no_stale_members(scenario: &Scenario, host: usize) {
 
 /// A node joined and left within one service synchronization, and its processes stayed in the other nodes' groups.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_that_joins_briefly_leaves_no_stale_group_members() {
     for kills in [false, true] {
         let mut scenario = Scenario::new(3);
@@ -80,6 +81,7 @@ fn orders(hosts: &[usize]) -> Vec<Vec<usize>> {
 
 /// After restarts in a certain order, two nodes could not agree.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn restarts_in_every_order() {
     let orders = orders(&[0, 1, 2, 3]);
     for (descending, every) in [(false, 1), (true, 1)] {
@@ -103,6 +105,7 @@ fn restarts_in_every_order() {
 
 /// A node that was paused or restarted rejoined only after minutes, and failure detection was slow afterwards.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn after_a_pause_a_node_is_back_at_once() {
     let mut scenario = Scenario::new(2);
     scenario.wait_for_one_ring(1500);
@@ -134,6 +137,7 @@ fn ring(scenario: &Scenario) -> RingId {
 /// Tests ring sequence numbers near their maximum. The largest stored value that a node accepts leaves room for more
 /// rings than will ever form, and nodes with very different values merge and split normally.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn large_ring_sequence_numbers_do_not_prevent_merges() {
     let large = 1 << 48;
     let files = [[large, 0, 0], [0, large, large - 5], [1000, 0, large], [large; 3], [4, 1 << 56, u64::MAX]];
@@ -180,6 +184,7 @@ fn forge(scenario: &mut Scenario, from: u32, ring_seq: u64) {
 
 /// A forged join with an excessive ring sequence number is ignored.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_forged_join_does_not_use_up_the_ring_numbers() {
     for from in [2, 9] {
         let mut scenario = Scenario::new(3);
@@ -202,6 +207,7 @@ fn a_forged_join_does_not_use_up_the_ring_numbers() {
 /// beyond that each join advances the ring's number only by a bounded step. A node that restarts afterwards still
 /// merges with the others.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn an_accepted_forged_join_locks_no_node_out() {
     let mut scenario = Scenario::new(3);
     scenario.wait_for_one_ring(1500);
@@ -223,6 +229,7 @@ fn an_accepted_forged_join_locks_no_node_out() {
 /// A node started during traffic, and a client on it joined a group immediately. The client received partial messages,
 /// or received membership changes in the wrong order.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_client_that_joins_immediately_receives_its_own_join_first() {
     let mut options = Scenario::options(3);
     options.load.longest = 200_000;

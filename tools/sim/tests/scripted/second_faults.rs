@@ -20,6 +20,7 @@ fn five(one_way_ms: u64, programs: Vec<Spec>) -> Scenario {
 /// Host `bad` loses its paths to the hosts `one` and `paused`. The pause begins `before_ms` before the failure timeout
 /// expires.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_with_two_broken_paths_is_removed_but_its_paused_peer_stays() {
     for (bad, one, paused) in [(1, 0, 2), (2, 1, 3), (3, 2, 4)] {
         for (before_ms, pause_ms) in [(1200, 1500), (1500, 2000), (2500, 3000)] {
@@ -38,6 +39,7 @@ fn a_node_with_two_broken_paths_is_removed_but_its_paused_peer_stays() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_pause_during_a_stall_removes_a_node_only_if_its_path_stays_broken() {
     let paths = [(true, true), (true, false), (false, true), (false, false)];
     for ((outbound, heals), paused) in paths.into_iter().flat_map(|path| (0..5).map(move |host| (path, host))) {

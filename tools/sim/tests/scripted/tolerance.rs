@@ -27,6 +27,7 @@ fn outcomes(cluster: &str, token: u64, disturbance: &str) -> [u32; 2] {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_behind_a_slow_or_narrow_path_stays_and_returns() {
     for disturbance in ["delay 0.73 2 - *", "delay 0 to 1.46 2 - *", "limit 2 to 32 kbit/s", "limit 2 to 25 packets/s"]
     {
@@ -35,12 +36,14 @@ fn a_node_behind_a_slow_or_narrow_path_stays_and_returns() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_long_token_timeout_keeps_a_node_behind_a_narrower_path() {
     assert_eq!(outcomes(TWO, 30, "limit 2 to 8 kbit/s"), [RUNS; 2]);
     assert_eq!(outcomes(THREE, 30, "limit 2 to 16 kbit/s"), [RUNS; 2]);
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_stays_behind_a_limit_on_the_packet_rate_although_messages_are_sent() {
     assert_eq!(outcomes(THREE, 3, "limit 2 to 12 packets/s")[0], RUNS);
     assert_eq!(outcomes(THREE, 30, "limit 2 to 6 packets/s")[0], RUNS);
@@ -58,12 +61,14 @@ fn removals(cluster: &str, runs: u32, steps: impl Fn(u32) -> String) -> usize {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn an_idle_node_stays_behind_a_packet_rate_that_just_carries_corosync() {
     assert_eq!(removals(THREE, RUNS, |_| "at 0: limit 3 to 8 packets/s\nend at 120".to_owned()), 0);
 }
 
 /// corosync survives these outages wherever in a hold they begin.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn an_idle_ring_survives_a_long_outage_in_every_phase_of_its_hold() {
     for (delay, outage) in [(0.001, 7.2), (0.1, 6.75)] {
         let steps = |run: u32| {
@@ -76,6 +81,7 @@ fn an_idle_ring_survives_a_long_outage_in_every_phase_of_its_hold() {
 
 /// None of these outages is a stall, and the hold that precedes it must not make it one.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_hold_is_not_charged_to_the_stall_budget() {
     for outages in ["every 2.1: cut 3 - * for 0.55", "every 1.3: cut 3 - * for 0.45"] {
         assert_eq!(removals("nodes 3\nstall_budget", RUNS, |_| format!("at 1 to 140 {outages}\nend at 150")), 0);
@@ -84,6 +90,7 @@ fn a_hold_is_not_charged_to_the_stall_budget() {
 
 /// Extra pings help to choose among links, but these links share one bottleneck.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_stays_behind_a_narrow_path_with_several_links() {
     assert_eq!(outcomes("nodes 3\nlinks 2", 3, "limit 2 to 64 kbit/s"), [RUNS; 2]);
     assert_eq!(outcomes("nodes 3\nlinks 3", 3, "limit 2 to 96 kbit/s"), [RUNS; 2]);
@@ -91,6 +98,7 @@ fn a_node_stays_behind_a_narrow_path_with_several_links() {
 
 /// Pings alone take half of this rate.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn two_nodes_stay_together_with_six_packets_per_second() {
     assert_eq!(outcomes(TWO, 3, "limit 2 to 6 packets/s")[0], RUNS);
 }
@@ -98,6 +106,7 @@ fn two_nodes_stay_together_with_six_packets_per_second() {
 /// One round of MTU probes occupies this path for 1.5 s, so chance decides some runs. Real corosync keeps the node in two
 /// of three.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn three_nodes_mostly_stay_together_with_sixteen_kilobits_per_second() {
     assert!(3 * outcomes(THREE, 3, "limit 2 to 16 kbit/s")[0] >= 2 * RUNS);
 }
@@ -105,6 +114,7 @@ fn three_nodes_mostly_stay_together_with_sixteen_kilobits_per_second() {
 /// A ring can end here before all its members have synchronized. The next ring then recovers the missing messages, and a
 /// member whose lease has expired meanwhile reports no quorum for the old ring, although another has reported quorum.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn long_delay_with_heavy_loss_on_all_links_breaks_no_invariant() {
     let scenario = parse("nodes 3\ntransport udpu\nat 0: delay 0.57 * - *\nat 0: lose 30% * - *\nend at 70");
     let scenario = scenario.expect("it is valid");
@@ -115,6 +125,7 @@ fn long_delay_with_heavy_loss_on_all_links_breaks_no_invariant() {
 
 /// Heavy loss can pass for a limit on the packet rate. The pauses that follow must not slow down a later repair.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn delivery_resumes_soon_after_an_outage_that_follows_heavy_loss() {
     let scenario = parse("nodes 3\ntoken 30\nat 0: lose 60% 3 - * for 5\nat 5: cut 1 - * for 24\nend at 50");
     let scenario = scenario.expect("it is valid");
@@ -127,6 +138,7 @@ fn delivery_resumes_soon_after_an_outage_that_follows_heavy_loss() {
 
 /// Node 3 is the first to see the retransmit requests of node 2. The bound is the contract's *F* + 2 s.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_successor() {
     for timeouts in ["token 3", "token 30\nfailure_timeout 5"] {
         let steps = "at 0: limit 2 to 25 packets/s\nend at 60";
@@ -145,6 +157,7 @@ fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_success
 /// A stall of the whole ring can follow or interrupt the wait, so this test counts only the time in which the ring
 /// delivers for other senders, less its longest pause. A quarter of the token timeout would be 7.5 s.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn the_wait_behind_retransmissions_follows_a_shortened_failure_timeout() {
     let scenario = parse("nodes 7\ntoken 30\nfailure_timeout 5\nat 0: limit 2 to 25 packets/s\nend at 60");
     let scenario = scenario.expect("it is valid");
@@ -163,6 +176,7 @@ fn the_wait_behind_retransmissions_follows_a_shortened_failure_timeout() {
 /// The failure timeout is 27.8 s, about as with 16 nodes. Each step of a slow synchronization renews the promises, so
 /// its time adds to that timeout. Proxmox HA resets the healthy nodes after a gap of 50 s.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_lossy_node_that_joins_costs_the_others_no_gap_of_35_seconds() {
     let steps = "at 0: lose 80% 2 > 1,3\nat 4.4: kill 2 for 0.1\nend at 80";
     let scenario = parse(&format!("{THREE}\ntoken 12\n{steps}")).expect("it is valid");
@@ -178,6 +192,7 @@ fn a_lossy_node_that_joins_costs_the_others_no_gap_of_35_seconds() {
 /// Corosync's model keeps the node in every run. Each member polls it during a stall, and more often with a short token
 /// timeout.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn the_requests_of_all_members_leave_room_on_a_limited_port() {
     for (cluster, rate) in [(THREE, 15), ("nodes 7", 35), ("nodes 5\ntoken 1\ntoken_coefficient 0", 80)] {
         let scenario = parse(&format!("{cluster}\nat 0: limit 2 to {rate} packets/s\nend at 60")).expect("it is valid");

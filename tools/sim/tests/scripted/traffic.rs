@@ -7,6 +7,7 @@ use evensong_sim::world::World;
 /// Messages that a node had sent before a pause were delivered before the change that announced its return, or a partly
 /// sent message blocked service synchronization.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
     let mut options = Scenario::options(2);
     options.load.burst = 20;
@@ -30,6 +31,7 @@ fn messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
 /// Data arrived almost a second after the token, and after `fail_recv_const` rotations a node was declared unable to
 /// receive.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn late_data_causes_no_membership_change() {
     for late_host in 0..3 {
         let mut options = Scenario::options(3);
@@ -56,6 +58,7 @@ fn late_data_causes_no_membership_change() {
 /// and leaves the ring, the others continue, and it rejoins when the network recovers. The checkers verify that no
 /// message is lost.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
     for deaf_host in 0..3 {
         let mut options = Scenario::options(3);
@@ -88,6 +91,7 @@ fn a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
 /// A full frame could not be retransmitted during recovery, which adds a second header. The checkers verify the frame
 /// size in every run.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn full_frames_are_recovered() {
     for round in 0..rounds(30) {
         let mut options = Scenario::options(3);
@@ -116,6 +120,7 @@ fn full_frames_are_recovered() {
 
 /// A token that was lost during recovery, or duplicate commit tokens, re-formed the ring again and again.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn duplicates_of_every_frame_cause_no_membership_change() {
     let mut scenario = Scenario::new(3);
     scenario.world.network.for_all(|link| {
@@ -130,6 +135,7 @@ fn duplicates_of_every_frame_cause_no_membership_change() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_node_that_is_cut_off_in_recovery_costs_no_message() {
     for round in 0..rounds(200) {
         let mut options = Scenario::options(3);

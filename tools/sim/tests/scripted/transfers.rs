@@ -29,6 +29,7 @@ fn transfer(size: u32, start_ms: u64) -> Spec {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_transfer_after_a_lull_is_as_fast_as_on_corosync_and_the_first_takes_one_more_rotation() {
     for (nodes, delay_us, size) in [(3, 250, 128_000), (3, 100, 1_000_000), (8, 1000, 500_000), (4, 5000, 300_000)] {
         let programs = vec![transfer(size, 2000), transfer(size, 4000), Spec::reader(0, 1)];
@@ -43,6 +44,7 @@ fn a_transfer_after_a_lull_is_as_fast_as_on_corosync_and_the_first_takes_one_mor
 
 /// Sending 500 kB directly to five receivers takes 20 ms.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_transfer_is_relayed_from_its_start_after_a_lull_and_on_a_new_ring() {
     let flood = Spec { count: 100, ..Spec::sender(1, 1, FLOOD, 100_000) };
     let programs = vec![transfer(500_000, 3000), transfer(500_000, 6000), flood, Spec::reader(0, 1)];
@@ -56,6 +58,7 @@ fn a_transfer_is_relayed_from_its_start_after_a_lull_and_on_a_new_ring() {
 
 /// A loaded rotation takes about twenty times the delay.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_transfer_goes_on_at_full_speed_when_a_node_leaves() {
     for (delay_ms, moment_ms) in [(1, 600), (1, 607), (2, 900), (3, 1300)] {
         let programs = vec![Spec::sender(1, 1, FLOOD, 20_000), Spec::reader(0, 1)];
@@ -75,6 +78,7 @@ fn a_transfer_goes_on_at_full_speed_when_a_node_leaves() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_flood_beside_a_light_sender_is_faster_than_on_corosync_and_delays_it_less() {
     for (nodes, delay_us) in [(3, 250), (5, 150), (3, 700)] {
         let programs = vec![Spec::sender(0, 1, FLOOD, 4000), Spec::reader(1, 1), Spec::sender(2, 2, 50, 100)];
@@ -86,6 +90,7 @@ fn a_flood_beside_a_light_sender_is_faster_than_on_corosync_and_delays_it_less()
 
 /// corosync's first visit would take 16 s on these links.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn the_first_transfer_on_links_of_one_megabit_keeps_the_ring() {
     let scenario = Scenario::loaded(network(3, 1, 250, vec![transfer(1_000_000, 2000), Spec::reader(0, 1)]), 25_000);
     assert_eq!((Totals::of(&scenario.world).token_losses, scenario.program(1).stats.received), (0, 1_000_000));
@@ -93,6 +98,7 @@ fn the_first_transfer_on_links_of_one_megabit_keeps_the_ring() {
 }
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_window_that_has_broken_a_ring_is_not_used_on_the_next() {
     let programs = [1000, 2000, 4000, 60_000].map(|start_ms| transfer(1_000_000, start_ms)).to_vec();
     let mut options = Options { steady: false, ..network(3, 1000, 5000, programs) };

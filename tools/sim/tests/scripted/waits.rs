@@ -17,6 +17,7 @@ fn messages_without_quorum(record: &Record) -> RangeInclusive<usize> {
 
 /// pmxcfs leaves its group if a write arrives while it has no quorum.
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn all_members_gain_quorum_at_the_same_message() {
     let text = "nodes 3\nnode 2 is 0.1 away\nat 0: stop 2\nat 10: cut 3 - *\nat 10: kill 1 for 0.1\nat 10.1: start 2\n\
                 end at 30";

@@ -17,6 +17,7 @@ const PROFILES: [Profile; 7] = [
 ];
 
 #[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn wrapping_sequence_numbers_do_not_change_a_run() {
     for seed in 0..u64::from(rounds(35)) {
         let profile = PROFILES[seed as usize % PROFILES.len()];
