@@ -14,6 +14,7 @@
  *    -u SECONDS       an unreported warm-up before each size (not in chatbench, cpgbeside, cpgflood and cpgmulti)
  *    -j               print one JSON line per size instead of the classic line
  *    -J               print both lines
+ *    -h, --help       print the options
  * An error prints one line on stderr and exits with status 1. A usage error exits with status 2.
  */
 #ifndef BENCH_H
@@ -31,15 +32,28 @@
 #include <time.h>
 #include <unistd.h>
 
+/* An installed program defines these for -h: a line that says what it is, and the lines for its own options. */
+#ifndef BENCH_ABOUT
+#define BENCH_ABOUT ""
+#endif
+#ifndef BENCH_OWN_OPTIONS
+#define BENCH_OWN_OPTIONS ""
+#endif
+
+#define BENCH_NEEDS_DAEMON "start one, or run this under `evensong sandbox --`"
+#define BENCH_SERIES "classic, x5, thousands, evs or openais"
 #define BENCH_SIZES_MAX 256
+#ifndef BENCH_SIZE_MAX
 #define BENCH_SIZE_MAX (64u * 1024 * 1024)
+#endif
 /* How long to wait for the next delivery after sending has ended. It is also the timeout for connecting and joining. */
 #define BENCH_DRAIN_SECONDS 20.0
 
 struct bench_options {
 	const char *program;
 	double seconds;
-	size_t sizes[BENCH_SIZES_MAX];
+	/* With -u, each size is listed twice. */
+	size_t sizes[2 * BENCH_SIZES_MAX];
 	int size_count;
 	/* Whether to print the classic line and the JSON line. */
 	int classic;
@@ -77,16 +91,29 @@ bench_fail(const struct bench_options *options, const char *format, ...)
 	_exit(1);
 }
 
+static inline void __attribute__((noreturn, format(printf, 2, 3)))
+bench_usage_error(const struct bench_options *options, const char *format, ...)
+{
+	va_list arguments;
+
+	fprintf(stderr, "%s: ", options->program);
+	va_start(arguments, format);
+	vfprintf(stderr, format, arguments);
+	va_end(arguments);
+	fprintf(stderr, "\n%s -h lists the options.\n", options->program);
+	exit(2);
+}
+
 /* Names an error code. cs_strerror() is in a library that not every program links. */
 static inline const char *bench_error(cs_error_t code)
 {
 	switch ((int)code) {
 	case CS_ERR_LIBRARY:
-		return "CS_ERR_LIBRARY (2): no daemon answers";
+		return "CS_ERR_LIBRARY (2): no daemon answers; " BENCH_NEEDS_DAEMON;
 	case CS_ERR_TIMEOUT:
 		return "CS_ERR_TIMEOUT (5)";
 	case CS_ERR_TRY_AGAIN:
-		return "CS_ERR_TRY_AGAIN (6)";
+		return "CS_ERR_TRY_AGAIN (6): no daemon is ready; " BENCH_NEEDS_DAEMON;
 	case CS_ERR_INVALID_PARAM:
 		return "CS_ERR_INVALID_PARAM (7)";
 	case CS_ERR_NO_MEMORY:
@@ -213,14 +240,10 @@ static inline void bench_check_lost(const struct bench_options *options, const s
 
 static inline void bench_add_size(struct bench_options *options, unsigned long size)
 {
-	if (size > BENCH_SIZE_MAX) {
-		fprintf(stderr, "%s: a write size can be at most %u\n", options->program, BENCH_SIZE_MAX);
-		exit(2);
-	}
-	if (options->size_count == BENCH_SIZES_MAX) {
-		fprintf(stderr, "%s: more than %d sizes\n", options->program, BENCH_SIZES_MAX);
-		exit(2);
-	}
+	if (size > BENCH_SIZE_MAX)
+		bench_usage_error(options, "-s %lu: a write size can be at most %u bytes", size, BENCH_SIZE_MAX);
+	if (options->size_count == BENCH_SIZES_MAX)
+		bench_usage_error(options, "too many sizes: give at most %d", BENCH_SIZES_MAX);
 	options->sizes[options->size_count++] = size;
 }
 
@@ -258,25 +281,22 @@ static inline double bench_number(const struct bench_options *options, int optio
 
 	errno = 0;
 	value = strtod(text, &end);
-	if (end == text || *end != '\0' || errno != 0 || !(value >= least && value <= most)) {
-		fprintf(stderr, "%s: -%c %s: not a number from %g to %g\n", options->program, option, text, least, most);
-		exit(2);
-	}
+	if (end == text || *end != '\0' || errno != 0 || !(value >= least && value <= most))
+		bench_usage_error(options, "-%c %s: expected a number from %g to %g", option, text, least, most);
 	return value;
 }
 
-static inline void bench_add_sizes(struct bench_options *options, const char *text)
+static inline void bench_add_sizes(struct bench_options *options, const char *list)
 {
+	const char *text = list;
 	char *end;
 	unsigned long size;
 
 	do {
 		errno = 0;
 		size = strtoul(text, &end, 10);
-		if (end == text || errno != 0 || *text == '-' || (*end != ',' && *end != '\0')) {
-			fprintf(stderr, "%s: -s %s: not a list of sizes\n", options->program, text);
-			exit(2);
-		}
+		if (end == text || errno != 0 || *text == '-' || (*end != ',' && *end != '\0'))
+			bench_usage_error(options, "-s %s: expected sizes in bytes, such as 64,1400", list);
 		bench_add_size(options, size);
 		text = end + 1;
 	} while (*end == ',');
@@ -284,6 +304,22 @@ static inline void bench_add_sizes(struct bench_options *options, const char *te
 
 /* Handles a program's own options; returns 0 for an unknown option or value. */
 typedef int (*bench_option_fn)(const struct bench_options *options, int option, const char *value);
+
+static inline void __attribute__((noreturn))
+bench_help(const struct bench_options *options, const char *series, const char *more)
+{
+	printf("%susage: %s [OPTION]...\n"
+	       "  -t SECONDS       time for each size (default: 10)\n"
+	       "  -s SIZE[,SIZE]   sizes in bytes\n"
+	       "  -S SERIES        sizes by name: " BENCH_SERIES " (default: %s)\n"
+	       "  -u SECONDS       an unreported warm-up before each size\n"
+	       "  -d               stop the clock at the last delivery instead of the last write\n"
+	       "  -j, -J           print JSON instead of the text, or beside it\n%s",
+	       BENCH_ABOUT, options->program, *series ? series : "none", BENCH_OWN_OPTIONS);
+	if (*more && !*BENCH_OWN_OPTIONS)
+		printf("The head of the source file describes these further options: %s\n", more);
+	exit(0);
+}
 
 /*
  * Parses the command line. `series` names the default sizes, and `more` has the program's own options in getopt() form.
@@ -300,7 +336,14 @@ static inline void bench_options(struct bench_options *options, int argc, char *
 	options->classic = 1;
 	options->json = 0;
 	options->until_delivered = 0;
-	snprintf(letters, sizeof(letters), "t:u:s:S:djJ%s", more);
+	for (int at = 1; at < argc; at++) {
+		if (strcmp(argv[at], "-h") == 0 || strcmp(argv[at], "--help") == 0)
+			bench_help(options, series, more);
+		/* getopt() would report only the second dash. */
+		if (strncmp(argv[at], "--", 2) == 0 && argv[at][2] != '\0')
+			bench_usage_error(options, "unknown option %s", argv[at]);
+	}
+	snprintf(letters, sizeof(letters), ":t:u:s:S:djJ%s", more);
 	while ((option = getopt(argc, argv, letters)) != -1) {
 		if (option == 't') {
 			options->seconds = bench_number(options, option, optarg, 0.001, 86400);
@@ -308,33 +351,34 @@ static inline void bench_options(struct bench_options *options, int argc, char *
 			bench_warm_up = bench_number(options, option, optarg, 0, 86400);
 		} else if (option == 's') {
 			bench_add_sizes(options, optarg);
-		} else if (option == 'S' && bench_add_series(options, optarg)) {
-			continue;
+		} else if (option == 'S') {
+			if (!bench_add_series(options, optarg))
+				bench_usage_error(options, "-S %s: expected " BENCH_SERIES, optarg);
 		} else if (option == 'd') {
 			options->until_delivered = 1;
 		} else if (option == 'j' || option == 'J') {
 			options->json = 1;
 			options->classic = option == 'J';
-		} else if (option == '?' || own == NULL || !own(options, option, optarg)) {
-			fprintf(stderr,
-				"usage: %s [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-S classic|x5|thousands|evs|openais] [-d]"
-				" [-j|-J]%s%s\n",
-				options->program, *more ? "  further options: " : "", more);
-			exit(2);
+		} else if (option == ':') {
+			bench_usage_error(options, "-%c needs a value", optopt);
+		} else if (option == '?') {
+			bench_usage_error(options, "unknown option -%c", optopt);
+		} else if (own == NULL || !own(options, option, optarg)) {
+			bench_usage_error(options, "-%c %s: unknown value", option, optarg ? optarg : "");
 		}
 	}
-	if (optind < argc) {
-		fprintf(stderr, "%s: what is %s?\n", options->program, argv[optind]);
-		exit(2);
-	}
+	if (optind < argc)
+		bench_usage_error(options, "unexpected argument %s: only options are allowed", argv[optind]);
 	if (options->size_count == 0)
 		bench_add_series(options, series);
 	if (bench_warm_up > 0) {
-		for (int count = options->size_count; count > 0; count--)
-			bench_add_size(options, 0);
+		options->size_count *= 2;
 		for (int at = options->size_count - 1; at > 0; at--)
 			options->sizes[at] = options->sizes[at / 2];
 	}
+	/* Scripts get only the classic output. */
+	if (isatty(STDOUT_FILENO))
+		fputs(BENCH_ABOUT, stderr);
 }
 
 /* The largest size asked for, at least 1. */

@@ -19,7 +19,7 @@ struct chat_message {
 static struct {
 	struct bench_options options;
 	unsigned int rooms, messages;
-	int boost;
+	int boost, nice;
 } chat = {.rooms = 10, .messages = 100};
 
 static inline void chat_require(int succeeded, const char *call)
@@ -43,11 +43,11 @@ static inline void __attribute__((noreturn)) chat_park(void)
 		pause();
 }
 
-/* Raises the calling thread's priority by the value of -b. On Linux, each thread has its own nice value. */
-static inline void chat_boost(void)
+/* Adds to the calling thread's nice value. On Linux, each thread has its own nice value. */
+static inline void chat_nice(int increment)
 {
 	errno = 0;
-	chat_require(nice(-chat.boost) != -1 || errno == 0, "-b needs CAP_SYS_NICE");
+	chat_require(nice(increment) != -1 || errno == 0, "-b above -N needs CAP_SYS_NICE");
 }
 
 static inline void chat_read(int socket, struct chat_message *message)

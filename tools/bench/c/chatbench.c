@@ -1,10 +1,14 @@
 /*
- * chatbench [-m cpg|tcp] [-r ROOMS] [-n MESSAGES] [-b BOOST] [-t SECONDS] [-j|-J] - the chat-room benchmark of 2001.
+ * chatbench [-m cpg|tcp] [-r ROOMS] [-n MESSAGES] [-b BOOST] [-N NICE] [-t SECONDS] [-j|-J] - the chat-room
+ * benchmark of 2001.
  *
  * A room has 20 users, numbered by "seat". Each has a connection, a send thread and a receive thread, and sends
  * MESSAGES of 100 bytes to its room. Receivers check the order and every byte. Throughput counts a message 20 times:
- * once for its sender, and once for each other user. -b lowers the nice value of the send threads by BOOST. A run that
- * takes longer than SECONDS is stopped, and reports the rate that it had reached.
+ * once for its sender, and once for each other user. A run that takes longer than SECONDS is stopped, and reports the
+ * rate that it had reached.
+ *
+ * -b lowers the nice value of the send threads by BOOST, and -N raises that of all threads by NICE. A boost up to NICE
+ * needs no privilege.
  *
  * A room is a cpg group, or with -m tcp a set of connections to a relay process. A process can join a cpg group only
  * once, so there are 20 processes, each with one user of every room.
@@ -98,6 +102,7 @@ static void *receive_thread(void *user)
 	struct chat_message message;
 
 	receiver = user;
+	chat_nice(chat.nice);
 	if (!over_tcp) {
 		bench_check(&chat.options, "cpg_dispatch", cpg_dispatch(receiver->handle, CS_DISPATCH_BLOCKING));
 		bench_fail(&chat.options, "the daemon closed a connection");
@@ -131,7 +136,7 @@ static void *send_thread(void *argument)
 	const struct user *user = argument;
 	struct chat_message message;
 
-	chat_boost();
+	chat_nice(chat.nice - chat.boost);
 	shared->ready_threads++;
 	pthread_barrier_wait(&shared->start);
 	for (uint32_t number = 0; number < chat.messages; number++) {
@@ -230,6 +235,8 @@ static int own_option(const struct bench_options *options, int option, const cha
 		chat.messages = (unsigned int)bench_number(options, option, value, 1, CHAT_MESSAGES_MAX);
 	else if (option == 'b')
 		chat.boost = (int)bench_number(options, option, value, 0, 20);
+	else if (option == 'N')
+		chat.nice = (int)bench_number(options, option, value, 0, 19);
 	else
 		return option == 'm' && ((over_tcp = strcmp(value, "tcp") == 0) || strcmp(value, "cpg") == 0);
 	return 1;
@@ -242,9 +249,13 @@ int main(int argc, char **argv)
 	int listener = -1;
 	double start;
 
-	bench_options(&chat.options, argc, argv, "", "m:r:n:b:", own_option);
+	bench_options(&chat.options, argc, argv, "", "m:r:n:b:N:", own_option);
 	if (chat.options.size_count > 0) {
 		fprintf(stderr, "%s: messages always have 100 bytes; omit -s and -S\n", chat.options.program);
+		return 2;
+	}
+	if (over_tcp && chat.nice != 0) {
+		fprintf(stderr, "%s: the TCP relay does not support -N; omit it\n", chat.options.program);
 		return 2;
 	}
 	users = chat.rooms * CHAT_USERS;

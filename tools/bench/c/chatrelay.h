@@ -44,7 +44,7 @@ static inline void *relay_send(void *argument)
 	struct relay_room *room = connection->room;
 	struct chat_message greeting = {0};
 
-	chat_boost();
+	chat_nice(-chat.boost);
 	chat_write(connection->socket, &greeting);
 	for (size_t next = 0, length;;) {
 		pthread_mutex_lock(&room->lock);

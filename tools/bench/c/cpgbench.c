@@ -6,6 +6,7 @@
  * In addition, all accepted messages must be delivered before the next size begins. The default is 64 to 1000000 bytes,
  * for ten seconds each.
  */
+#define BENCH_ABOUT "This is evensong's own cpgbench, with the output of the one in corosync.\n"
 #include "flood.h"
 
 int main(int argc, char **argv)

@@ -12,6 +12,10 @@
  * on outstanding messages; 0 means no limit, as in corosync 1. If STATIC is defined, the 2005 variant implements that
  * version's socket protocol itself, like a statically linked binary.
  */
+#define BENCH_ABOUT "This is evensong's own evsbench, with the output of the one in openais and corosync 1.\n"
+#define BENCH_OWN_OPTIONS "  -w COUNT         keep at most this many messages outstanding; openais kept 10\n"
+/* The largest message of libevs. */
+#define BENCH_SIZE_MAX (1023u * 1024)
 #include "bench.h"
 #include <arpa/inet.h>
 #include <poll.h>
