@@ -11,6 +11,8 @@
 # Only three files have debug information, and only line tables.
 %global debug_package %{nil}
 %global _build_id_links none
+# Only the benchmarks need the libraries, which the daemon's package recommends.
+%global __requires_exclude_from ^%{_bindir}/(evs|cpg)bench$
 
 Name:           evensong
 Version:        0.5.0
@@ -91,13 +93,13 @@ generations.
 
 %build
 %{?build_rustflags:export RUSTFLAGS="%{build_rustflags}"}
-make stage
+make stage CARGO_PROFILE=packaged
 
 %check
 %if %{with check}
-# The test suite needs root, real networks and a second build. This check only forms a three-node ring with the programs
-# just built.
-target/stage/usr/bin/evensong sandbox -- target/stage/usr/bin/evensong status
+# The test suite needs root, real networks and a second build. This check only passes messages through a three-node
+# ring with the programs just built.
+target/stage/usr/bin/evensong sandbox -- cpgbench -t 0.2 -s 1000
 %endif
 
 %install
@@ -174,7 +176,9 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %config(noreplace) %{_sysconfdir}/sysconfig/corosync-notifyd
 %{_bindir}/corosync-blackbox
 %{_bindir}/corosync-xmlproc
+%{_bindir}/cpgbench
 %{_bindir}/evensong
+%{_bindir}/evsbench
 %{_sbindir}/aisexec
 %{_sbindir}/corosync*
 %{_sbindir}/evensong*
@@ -187,7 +191,7 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %{_datadir}/fish/vendor_completions.d/*
 %{_datadir}/selinux/packages/evensong.cil
 %{_datadir}/zsh/site-functions/*
-%{_mandir}/man[578]/*
+%{_mandir}/man[1578]/*
 %dir %{_localstatedir}/lib/corosync
 %dir %{_localstatedir}/log/cluster
 

@@ -12,16 +12,16 @@ rm -rf target/dist
 mkdir -p "$tree"
 git archive HEAD | tar -x -C "$tree"
 ${CARGO:-cargo} vendor --quiet --locked --respect-source-config --manifest-path "$tree/Cargo.toml" "$tree/vendor"
-mkdir -p "$tree/.cargo"
 cat >>"$tree/.cargo/config.toml" <<EOF
+
 [source.crates-io]
 replace-with = "vendor"
 
 [source.vendor]
 directory = "vendor"
 
-[env]
-EVENSONG_COMMIT = "$(git rev-parse --short=12 HEAD)"
+[env.EVENSONG_COMMIT]
+value = "$(git rev-parse --short=12 HEAD)"
 EOF
 
 # provide WHAT PACKAGE...: adds a bundled() Provides line to the RPM spec for each crate that these cargo packages

@@ -28,4 +28,5 @@ for package in "${packages[@]}"; do rpm2archive - <"$package" | tar -xz -C "$roo
 grep -x LogsDirectory=cluster "$root/usr/lib/systemd/system/corosync.service"
 [ -z "$(find "$root" -xtype l ! -lname '/*')" ]
 "$root/usr/sbin/evensongd" -t -c "$root"/usr/share/doc/evensong*/examples/corosync.conf
-"$root/usr/bin/evensong" sandbox -- "$root/usr/bin/evensong" status
+[ "$(rpm -qp --requires "$daemon" | grep -cE '^lib(cpg|evs)')" = 0 ]
+LD_LIBRARY_PATH=$(dirname "$root"/usr/lib*/libevs.so.4) "$root/usr/bin/evensong" sandbox -- evsbench -t 0.2 -s 1001

@@ -7,6 +7,7 @@ use c_tests::lab::{Engine, Group, Lab};
 /// Each node has ten group members from the start, and each member answers every configuration change with a burst of
 /// messages. Users of corosync reported faults under this load.
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_bursts_during_a_cold_start_are_delivered_in_one_order() {
     c_tests::timed(Duration::from_millis(500), || {
         let Some(lab) = Lab::new(5) else { return };

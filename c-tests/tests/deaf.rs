@@ -44,6 +44,7 @@ fn peak_resident(daemon: &Daemon, mut holds: impl FnMut() -> bool) -> u64 {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_deaf_member_is_disconnected_and_the_others_get_every_message() {
     c_tests::timed(life::STALL, || {
         const COUNT: u64 = 52_000; // Messages of 10 kB, about 500 MB in all.
@@ -131,6 +132,7 @@ fn the_daemon_is_idle_after_a_blocked_sender_is_killed() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_many_deaf_members_block_senders_no_longer_than_one() {
     c_tests::timed(life::STALL, || {
         let daemon = with_small_backlogs(500);

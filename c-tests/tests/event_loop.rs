@@ -37,6 +37,7 @@ fn add_interfaces(node: &Node, count: usize) {
 /// Among other faults, this guards against readers of a large checkpoint making their node lose the token, and against
 /// interface events blocking the event loop.
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_no_iteration_takes_a_tenth_of_the_token_timeout() {
     c_tests::timed(STALL, || {
         heavy_use(

@@ -46,6 +46,7 @@ fn invalid_handshakes_are_refused_without_leaks() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_silent_connections_do_not_lock_out_other_clients() {
     c_tests::timed(life::STALL, || {
         let daemon = start();
@@ -60,6 +61,7 @@ fn timed_silent_connections_do_not_lock_out_other_clients() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_flood_of_connections_does_not_starve_clients() {
     c_tests::timed(life::STALL, || {
         const FLOOD: Duration = Duration::from_secs(10);

@@ -23,6 +23,7 @@ fn make_with(target: &str, destdir: &Path, variables: &[&str]) {
 }
 
 fn try_make(target: &str, destdir: &Path, variables: &[&str]) -> Output {
+    stage::usr();
     let mut command = Program::new("make").command();
     command.current_dir(stage::root()).args(["--no-print-directory", target]).args(variables);
     command.arg(format!("DESTDIR={}", destdir.display()));

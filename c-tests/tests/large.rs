@@ -76,6 +76,7 @@ fn a_client_that_never_reads_large_messages_is_disconnected() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_killed_daemon_fails_the_transfers_in_progress() {
     c_tests::timed(life::STALL, || {
         let mut daemon = Daemon::start();

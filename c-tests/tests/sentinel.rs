@@ -76,6 +76,7 @@ fn assert_crash_is_detected_at_once(lab: &Lab) {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_crash_is_detected_at_once_on_every_transport() {
     c_tests::timed(STALL, || {
         for config in
@@ -88,6 +89,7 @@ fn timed_a_crash_is_detected_at_once_on_every_transport() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_the_sentinel_follows_a_new_key_and_a_new_link() {
     c_tests::timed(STALL, || {
         let Some(lab) = ring(encrypted(long_timeout())) else { return };
@@ -103,6 +105,7 @@ fn timed_the_sentinel_follows_a_new_key_and_a_new_link() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_crash_is_noticed_without_pidfd() {
     c_tests::timed(STALL, || {
         let Some(lab) = ring(long_timeout()) else { return };
@@ -117,6 +120,7 @@ fn timed_a_crash_is_noticed_without_pidfd() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_without_the_sentinel_the_timeout_applies() {
     c_tests::timed(STALL, || {
         let Some(lab) = ring(short_timeout()) else { return };
@@ -134,6 +138,7 @@ fn timed_without_the_sentinel_the_timeout_applies() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_stopped_daemon_stays_a_member_and_a_dead_host_is_removed() {
     c_tests::timed(STALL, || {
         for config in [encrypted(short_timeout()), short_timeout()] {
@@ -192,6 +197,7 @@ fn an_old_sentinel_does_not_disturb_the_next_daemon() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_the_sentinel_shares_no_descriptor_with_the_daemon_and_ends_with_it() {
     c_tests::timed(STALL, || {
         let Some(lab) = ring(encrypted(long_timeout()).realtime()) else { return };

@@ -150,3 +150,18 @@ fn a_gate_runs_every_part_and_repeats_only_what_has_not_passed_on_the_same_sourc
     write("source", "");
     assert_eq!([gate("").stdout, gate("ONE_IN=1").stdout], ["0 first idle second\n"; 2]);
 }
+
+#[test]
+fn without_make_a_test_first_updates_a_stale_staged_tree() {
+    let record = c_tests::stage::usr().with_file_name("sources");
+    std::fs::write(&record, "other sources").expect("it is writable");
+    let child = Program::new(std::env::current_exe().expect("this test")).env_remove(c_tests::stage::STAGED);
+    // Cargo starts a test without the decoys, whose search paths would make the build start over.
+    child
+        .corosync_peer()
+        .args(["--exact", "a_program_is_compiled_and_served"])
+        .timeout(Duration::from_secs(1200))
+        .run()
+        .expect_success();
+    assert_ne!(std::fs::read_to_string(&record).expect("a record"), "other sources");
+}

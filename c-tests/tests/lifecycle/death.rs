@@ -16,6 +16,7 @@ const DETECTION_LIMIT: Duration = Duration::from_secs(2);
 
 /// Users of corosync reported clients that busy-looped or did not detect the daemon's death.
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_every_kind_of_wait_notices_a_killed_daemon_and_clients_reconnect() {
     c_tests::timed(crate::life::STALL, || {
         let mut daemon = Daemon::start();
@@ -70,6 +71,7 @@ fn calls_wait_for_a_frozen_daemon_without_spinning_and_then_succeed() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_calls_that_wait_for_a_frozen_daemon_fail_when_it_is_killed() {
     c_tests::timed(crate::life::STALL, || {
         let mut daemon = Daemon::start();
@@ -110,6 +112,7 @@ fn frozen(daemon: &mut Daemon) -> Vec<Running> {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_killed_client_is_reported_as_procdown_at_once() {
     c_tests::timed(crate::life::STALL, || {
         let daemon = Daemon::start();
@@ -134,6 +137,7 @@ fn timed_a_killed_client_is_reported_as_procdown_at_once() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_busy_members_that_die_together_are_removed_promptly() {
     c_tests::timed(crate::life::STALL, || {
         let daemon = Daemon::start();

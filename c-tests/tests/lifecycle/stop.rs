@@ -40,6 +40,7 @@ fn stops_on(signal: Signal) {
 
 /// Users of corosync reported that the daemon did not exit on SIGTERM.
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_stops_within_five_seconds_on_term() {
     c_tests::timed(crate::life::STALL, || {
         stops_on(Signal::SIGTERM);
@@ -47,6 +48,7 @@ fn timed_stops_within_five_seconds_on_term() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_stops_within_five_seconds_on_int() {
     c_tests::timed(crate::life::STALL, || {
         stops_on(Signal::SIGINT);
@@ -54,6 +56,7 @@ fn timed_stops_within_five_seconds_on_int() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_stops_within_five_seconds_on_quit() {
     c_tests::timed(crate::life::STALL, || {
         stops_on(Signal::SIGQUIT);
@@ -61,6 +64,7 @@ fn timed_stops_within_five_seconds_on_quit() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_stop_ends_with_success() {
     c_tests::timed(crate::life::STALL, || {
         let mut daemon = Setup::default().config(&config("reader_timeout_ms: 60000")).start();

@@ -28,6 +28,7 @@ fn sender_over_successor(cluster: &mut Cluster, count: u64) -> f64 {
 /// This is a `timed_` test, because its result depends on the other load of the host: that load affects the rates that
 /// the sender measures, and the sender uses those rates to decide whether to relay.
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_sender_behind_a_slow_link_sends_one_copy() {
     c_tests::timed(Duration::from_millis(100), || {
         for config in [Config::default().transport("udpu"), Config::default().knet().crypto("aes256", "sha256")] {

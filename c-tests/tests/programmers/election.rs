@@ -125,6 +125,7 @@ fn each_new_leader_has_a_greater_token() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_new_leader_follows_a_crashed_daemon_within_half_a_second() {
     c_tests::stall::timed(Duration::from_millis(200), || {
         let Some(lab) = cluster() else { return };
@@ -138,6 +139,7 @@ fn timed_a_new_leader_follows_a_crashed_daemon_within_half_a_second() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_stopped_leader_is_replaced_within_13_seconds_and_learns_of_it() {
     c_tests::stall::timed(Duration::from_secs(1), || {
         let Some(lab) = cluster() else { return };

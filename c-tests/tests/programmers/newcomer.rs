@@ -26,6 +26,8 @@ struct Home(TempDir);
 
 impl Home {
     fn new() -> Home {
+        // The Makefile will install this tree as it is.
+        stage::usr();
         let home = Home(tempfile::tempdir().expect("a directory"));
         home.in_checkout("cp -r examples \"$HOME\"");
         home
@@ -80,7 +82,12 @@ fn the_first_screen_of_the_readme_installs_builds_and_runs_c_programs() {
     let home = Home::new();
     assert_eq!(home.in_checkout(install).stderr, "");
     let done = home.as_ordinary_user(&format!("{export}\n{}", examples.join("\n"))).run();
-    assert_eq!(done.expect_success().stdout, "node 1: hello, group\nring: 1 2 3\nnode 1: hello, evs\n");
+    let (evsbench_output, greetings) = done.expect_success().stdout.rsplit_once(" MB/s.\n").expect("evsbench's lines");
+    assert!(evsbench_output.starts_with("Init result 1\nJoin result 1\n"), "{evsbench_output}");
+    assert_eq!(evsbench_output.matches(" bytes per write ").count(), 4, "{evsbench_output}");
+    let help = home.as_ordinary_user(&format!("{export}\nenv -u LD_LIBRARY_PATH evsbench -h")).run();
+    assert!(help.expect_success().stdout.contains("usage: evsbench"), "it must also start outside a sandbox");
+    assert_eq!(greetings, "node 1: hello, group\nring: 1 2 3\nnode 1: hello, evs\n");
 
     if home.as_ordinary_user("unshare --map-root-user --net --mount true").run().code() != Some(0) {
         return c_tests::skipped("evensong sandbox --isolate: this host forbids user namespaces");
@@ -103,6 +110,54 @@ fn make_install_reports_inherited_directories_and_prints_steps_that_work() {
     let unaided = "env -u LD_LIBRARY_PATH evensong sandbox -n 1 -- printenv LD_LIBRARY_PATH";
     let done = home.as_ordinary_user(&format!("{}\n{unaided}", commands(&installed.stdout).join("\n"))).run();
     assert_eq!(done.expect_success().stdout, format!("node 1: hello, group\n{}/elsewhere\n", home.0.path().display()));
+}
+
+#[test]
+fn the_installed_benchmarks_say_whose_they_are_and_explain_a_wrong_option() {
+    for name in ["evsbench", "cpgbench"] {
+        // No daemon runs, so an option that was checked only after connecting would give another error.
+        let run = |line: &str| {
+            let program = Program::new(stage::usr().join("bin").join(name)).args(line.split(' '));
+            program.env("LD_LIBRARY_PATH", stage::lib()).env("EVENSONG_RUN_DIR", "/nonexistent").run()
+        };
+        assert!(run("--help").expect_success().stdout.contains(&format!("evensong's own {name}")));
+        for (line, code, words) in [
+            ("-t soon", 2, "-t soon: expected a number from 0.001 to 86400"),
+            ("-s 1,2k", 2, "-s 1,2k: expected sizes in bytes"),
+            ("-S tens", 2, "-S tens: expected classic, x5"),
+            ("--time 3", 2, "unknown option --time"),
+            ("-s 1,70000000", 2, "a write size can be at most"),
+            ("-t", 2, "-t needs a value"),
+            ("-u 1", 1, "evensong sandbox"),
+        ] {
+            let done = run(line);
+            assert!(done.code() == Some(code) && done.stderr.contains(words), "{name} {line}: {done:?}");
+        }
+        let page = fs::read_to_string(stage::usr().join(format!("share/man/man1/{name}.1"))).expect("the page");
+        let example = page.lines().skip_while(|line| *line != ".EX").nth(1).expect("an example").replace(r"\-", "-");
+        let example = Program::new(stage::usr().join("bin/evensong")).args(example.split(' ').skip(1));
+        assert!(example.args(["-t", "0.05"]).run().expect_success().stdout.ends_with(" MB/s.\n"));
+    }
+}
+
+#[test]
+fn every_page_and_example_that_a_manual_page_cites_is_installed() {
+    let share = stage::usr().join("share");
+    let grep =
+        Program::new("grep").args(["-rhoE", r"(docs/[a-z]+/)?[A-Z\-]+\.md|examples/[a-z]+\.c"]).arg(share.join("man"));
+    let cited = grep.run().expect_success().stdout.replace(r"\-", "-");
+    let installed = Program::new("find").arg(share.join("doc/evensong")).run().stdout;
+    assert!(cited.contains("TUTORIAL.md"));
+    for name in cited.lines().chain(["examples/counter.c"]) {
+        assert!(installed.contains(&format!("/{name}\n")), "{name} is not installed");
+    }
+}
+
+#[test]
+fn the_installation_takes_at_most_90_mb() {
+    let home = Home::new();
+    let size = home.in_checkout("make -s install PREFIX=$HOME/prefix >/dev/null; du -sb $HOME/prefix | cut -f1").stdout;
+    assert!(size.trim().parse::<u64>().expect("a number") <= 90_000_000, "{size} bytes");
 }
 
 #[test]

@@ -5,8 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use c_tests::{stage, Program};
-use nix::sys::signal::Signal;
+use c_tests::{stage, Program, Running};
+use nix::sys::signal::{killpg, Signal};
+use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use crate::TIMEOUT;
@@ -48,6 +49,13 @@ impl Host {
         assert!(status == Some(code) && text.contains(words), "{line}: {status:?}\n{text}");
     }
 
+    /// Starts a sandbox of one node with a script as its command, and waits until that has printed `started`.
+    fn script(&self, script: &str) -> Running {
+        let mut sandbox = self.sandbox("--nodes 1 -- bash -c").arg(script).spawn();
+        sandbox.expect_line("started");
+        sandbox
+    }
+
     fn expect_nothing_left(&self) {
         let runs_here =
             |process: &Path| fs::read_link(process.join("exe")).is_ok_and(|exe| exe.starts_with(self.0.path()));
@@ -74,6 +82,8 @@ fn an_ordinary_user_runs_kills_restarts_and_pauses_nodes() {
     host.expect("kill 3", 0, "was out of the ring after");
     host.expect("kill 3", 1, "Node 3 is not running");
     host.expect("run 1 evensong status", 3, "node3 is offline");
+    host.expect("run 1 evensong status", 3, "evensong sandbox restart 3");
+    host.expect("run 3 evensong status", 1, "evensong sandbox restart 3");
     host.expect("restart 3", 0, "[1, 2, 3]");
     host.expect("pause 1", 0, "was out of the ring after");
     host.expect("resume 1", 0, "[1, 2, 3]");
@@ -100,11 +110,13 @@ fn running_nodes_are_split_and_healed_again_and_again() {
     }
     host.expect("split 1 3", 0, "Nodes [2] share a ring.");
     host.expect("run 2 evensong status", 2, "1 of 3 nodes online");
+    host.expect("run 2 evensong status", 2, "evensong sandbox heal");
     host.expect("restart 3", 0, "the ring of [1, 3]");
     host.expect("heal", 0, "[1, 2, 3]");
 }
 
 #[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_pause_takes_the_failure_timeout() {
     c_tests::stall::timed(Duration::from_secs(1), || {
         let (_, text) = Host::new().output("-- evensong sandbox pause 3");
@@ -163,13 +175,147 @@ fn nothing_is_left_after_a_command_or_any_signal() {
     }
 }
 
+/// Sends SIGINT to the sandbox's process group, as a terminal does.
+fn press_ctrl_c(sandbox: &Running) {
+    killpg(Pid::from_raw(sandbox.pid() as i32), Signal::SIGINT).expect("the group exists");
+}
+
+/// A script that counts its interrupts, and needs its daemon for a second after the first.
+const ORDERLY: &str = "count=0; trap 'count=$((count + 1))' INT; echo started
+    until [ $count != 0 ]; do sleep 0.05; done
+    for _ in $(seq 20); do sleep 0.05; done; evensong sandbox run 1 evensong metrics | grep -x 'evensong_up 1'
+    echo $count interrupts; exit 7";
+
 #[test]
-fn the_demo_shows_the_table_the_removal_and_the_status() {
-    let demo = Program::new(stage::usr().join("bin/evensong"))
-        .args(["sandbox", "--", "sh"])
-        .arg(stage::root().join("tools/demo.sh"));
-    let done = demo.env("DEMO_SECONDS", "0.1").timeout(2 * TIMEOUT).run();
-    for words in ["40001 bytes per write", "was out of the ring after", "2 of 3 nodes online"] {
-        assert!(done.expect_success().stdout.contains(words), "{words}:\n{}", done.stdout);
+fn an_interrupted_command_gets_one_sigint_and_shuts_down_with_its_daemon() {
+    let host = Host::new();
+    let (to_sandbox_alone, from_terminal) = (false, true);
+    let cases = [
+        (r#"eval "$ORDERLY""#, from_terminal, 7),
+        (r#"eval "$ORDERLY""#, to_sandbox_alone, 7),
+        // The terminal does not reach a command in a process group of its own.
+        (r#"exec setsid bash -c "$ORDERLY""#, from_terminal, 7),
+        // This wrapper dies at once, and its child goes on.
+        (r#"env --default-signal=INT bash -c "$ORDERLY" & exec sleep 60"#, from_terminal, 130),
+    ];
+    for (script, is_from_terminal, code) in cases {
+        let mut sandbox = host.sandbox("--nodes 1 -- bash -c").arg(script).env("ORDERLY", ORDERLY).spawn();
+        sandbox.expect_line("started");
+        match is_from_terminal {
+            true => press_ctrl_c(&sandbox),
+            false => assert!(sandbox.signal(Signal::SIGINT)),
+        }
+        let done = sandbox.finish();
+        assert_eq!((done.code(), &*done.stdout), (Some(code), "started\nevensong_up 1\n1 interrupts\n"), "{script}");
+        host.expect_nothing_left();
     }
+}
+
+#[test]
+fn a_command_that_survives_ctrl_c_keeps_a_working_sandbox() {
+    let host = Host::new();
+    let mut sandbox = host.script("trap '' INT; echo started; while read -r _; do evensong sandbox restart 1; done");
+    for _ in 0..3 {
+        press_ctrl_c(&sandbox);
+        sandbox.say("go");
+        sandbox.expect_line("Node 1 is in the ring");
+    }
+    sandbox.finish().expect_success();
+}
+
+#[test]
+fn sigterm_ends_every_process_of_the_command_before_the_daemons() {
+    let host = Host::new();
+    // The servers are copies in the directory of `Host`, where `expect_nothing_left` finds them. The first is an orphan
+    // in another session, and the second ignores SIGTERM.
+    let mut sandbox = host.script(
+        "(setsid evensong metrics --listen 127.0.0.1:0 &); (trap '' TERM; exec evensong metrics --listen 127.0.0.1:0) &
+        trap 'evensong metrics | grep -x \"evensong_up 1\"' TERM; echo started; while :; do wait; done",
+    );
+    assert!(sandbox.signal(Signal::SIGTERM));
+    sandbox.expect_line("evensong_up 1");
+    assert_eq!(sandbox.wait_within(TIMEOUT).and_then(|status| status.code()), Some(143));
+    host.expect_nothing_left();
+}
+
+#[test]
+fn sigterm_spares_the_reader_of_the_sandboxs_output() {
+    let script = r#"exec "$0" sandbox -n 1 -- bash -c '
+        trap "sleep 0.5; echo bye; exit" TERM; echo started; sleep 60 & wait' > >(cat)"#;
+    let mut sandbox = Program::new("bash").args(["-c", script]).arg(stage::usr().join("bin/evensong")).spawn();
+    sandbox.expect_line("started");
+    assert!(sandbox.signal(Signal::SIGTERM));
+    sandbox.expect_line("bye");
+}
+
+#[test]
+fn the_logs_stay_after_a_failed_command_and_after_sigkill() {
+    let host = Host::new();
+    let logs = host.0.path().join("tmp/kept/logs");
+    let starts = |node: u32| {
+        fs::read_to_string(logs.join(format!("node{node}.log"))).expect("a log").matches("Ready for clients").count()
+    };
+    host.expect(&format!("--nodes 2 --logs {} -- false", logs.display()), 1, "");
+    assert_eq!([1, 2].map(starts), [1, 1]);
+    let mut sandbox = host.sandbox("--nodes 2 --logs").arg(&logs).spawn();
+    sandbox.expect_line("Ctrl-C");
+    assert!(sandbox.signal(Signal::SIGKILL));
+    let start = Instant::now();
+    while fs::read_dir(host.0.path().join("tmp")).expect("a directory").count() > 1 {
+        assert!(start.elapsed() < TIMEOUT, "the sandbox's directory is left");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    assert_eq!([1, 2].map(starts), [2, 2]);
+    host.expect("--logs /proc/logs -- echo started", 1, "Give --logs a writable directory");
+}
+
+#[test]
+fn settings_apply_on_every_node_and_a_token_timeout_decides_the_failure_timeout() {
+    let host = Host::new();
+    let line =
+        "--nodes 2 --set totem.token=5000 --set totem.cluster_name=mine -- evensong sandbox run 2 evensong status";
+    let (_, text) = host.output(line);
+    // As on corosync, a silent node is removed after token and consensus, which is 1.2 times token.
+    for words in ["Cluster mine", "token timeout 5000 ms", "failure timeout 11000 ms"] {
+        assert!(text.contains(words), "{words}:\n{text}");
+    }
+}
+
+#[test]
+fn a_wrong_setting_is_named_with_its_remedy_and_nothing_starts() {
+    let host = Host::new();
+    let logs = host.0.path().join("tmp/logs");
+    for (setting, words) in [
+        ("totem.tokn=1000", r#"totem.tokn: unknown key (did you mean "token"?)"#),
+        ("totm.token=1000", r#"totm: unknown section (did you mean "totem"?)"#),
+        ("totem.token=1s", "write the number without a unit"),
+        ("totem.token=5", "totem.token"),
+        ("totem.crypto_hash=none", "totem.crypto_"),
+        ("token=1000", "such as totem.token=1000"),
+        ("totem.transport=udpu", "need knet"),
+    ] {
+        let (code, text) = host.output(&format!("--nodes 2 --logs {} --set {setting} -- echo started", logs.display()));
+        assert!(code == Some(1) && text.contains(words) && !text.contains("started"), "{setting}: {code:?}\n{text}");
+        assert!(!logs.join("node1.log").exists(), "{setting}: a daemon has started");
+    }
+}
+
+#[test]
+fn the_demo_compiles_nothing_again_and_shows_the_table_the_removal_and_the_status() {
+    stage::usr();
+    let demo = Program::new("make").arg("-C").arg(stage::root()).args(["demo", "DEMO_SECONDS=0.1"]);
+    // A user's shell has neither the decoys nor cargo's description of this test's package. The build of ring watches
+    // both.
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let of_cargo = names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"));
+    let done =
+        of_cargo.fold(demo.corosync_peer(), Program::env_remove).env_remove("MAKEFLAGS").timeout(10 * TIMEOUT).run();
+    let text = &done.expect_success().stdout;
+    for words in ["40001 bytes per write", "was out of the ring after", "2 of 3 nodes online", "sandbox restart 3"] {
+        assert!(text.contains(words), "{words}:\n{text}");
+    }
+    assert!(text.lines().any(|line| line.contains("node3") && line.contains(" DOWN")), "{text}");
+    // Two programs show the commit, which may be newer than the staged tree.
+    let compiled = done.stderr.lines().filter_map(|line| line.trim().strip_prefix("Compiling ")?.split(' ').next());
+    assert_eq!(Vec::from_iter(compiled.filter(|name| !["evensong", "evensongd"].contains(name))), [""; 0]);
 }

@@ -1,6 +1,8 @@
 //! `corosync-notifyd`: reports cluster events to syslog, the terminal and D-Bus. The options, output and exit statuses
 //! are those of corosync 3.1.7, except that SNMP traps are not supported.
 
+mod arguments;
+mod event;
 mod sinks;
 mod watch;
 
@@ -8,8 +10,8 @@ use std::process::ExitCode;
 
 use clap::CommandFactory;
 use evensong_command::Failure;
-use evensong_notifyd::arguments::Arguments;
 
+use arguments::Arguments;
 use sinks::Sinks;
 use watch::Watch;
 

@@ -7,7 +7,7 @@ use syslog::{Facility, Formatter3164, Logger, LoggerBackend};
 use zbus::blocking::connection::Builder;
 use zbus::blocking::Connection;
 
-use evensong_notifyd::event::{Event, Local};
+use crate::event::{Event, Local};
 
 /// Corosync's D-Bus interface name and object path.
 const NAME: &str = "org.corosync";

@@ -12,7 +12,7 @@ use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 
-use evensong_notifyd::event::{self, Event, Local};
+use crate::event::{self, Event, Local};
 
 /// `CMAP_TRACK_*`.
 const DELETE: u32 = 1;

@@ -33,6 +33,7 @@ fn an_old_report_opens_with_all_its_results() {
 fn a_new_report_has_every_old_field() {
     let fields =
         |path: &Path| Fields::of_document(&serde_json::from_slice(&fs::read(path).expect("a report")).expect("JSON"));
+    stage::usr();
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-compatibility");
     let bench = bench().args(["--quick", "--seconds", "0.05", "--sched", "other", "--only", "cpg", "--vs", "none"]);
     bench.arg("--root").arg(stage::root()).arg("--output").arg(&output).run().expect_success();

@@ -1,4 +1,4 @@
-//! End-to-end tests of the benchmark tool, which need `make stage`. They check its output files, its exit code when a
+//! End-to-end tests of the benchmark tool. They check its output files, its exit code when a
 //! comparison is missing, and its handling of a failed section.
 
 use std::path::{Path, PathBuf};
@@ -9,6 +9,7 @@ fn root() -> PathBuf {
 }
 
 fn bench(output: &Path, arguments: &[&str]) -> Output {
+    evensong_lab::stage::usr();
     let mut command = Command::new(env!("CARGO_BIN_EXE_evensong-bench"));
     command.arg("--root").arg(root()).arg("--output").arg(output);
     command.args(["--quick", "--seconds", "0.05", "--vs", "none"]).args(arguments);
@@ -17,8 +18,6 @@ fn bench(output: &Path, arguments: &[&str]) -> Output {
 
 #[test]
 fn an_absent_comparison_is_a_failure_only_where_it_is_required() {
-    let daemon = root().join("target/stage/usr/sbin/evensongd");
-    assert!(daemon.exists(), "nothing is staged: run make stage");
     let directory = std::env::temp_dir().join(format!("evensong-bench-test-{}", std::process::id()));
 
     let done = bench(&directory, &["--only", "cpg,lat"]);

@@ -1,7 +1,7 @@
 //! Runs cargo to build the daemon, the commands and the libraries, and collects the paths of its artifacts.
 
 use crate::plan::{Library, Program};
-use crate::{archive, notices, put};
+use crate::{archive, benchmarks, notices, put};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -12,21 +12,19 @@ pub const DAEMON: &str = "evensongd";
 /// The second binary of that package, which the daemon looks for beside its own.
 pub const SENTINEL: &str = "evensong-sentinel";
 
-/// The variable that passes the commit to the programs. A packager can set it for a tree without git.
-const COMMIT: &str = "EVENSONG_COMMIT";
-
 /// The paths of cargo's artifacts, by file name.
 pub type Built = BTreeMap<String, PathBuf>;
 
 /// Builds the daemon, the libraries and the commands in one cargo invocation, so that they share their dependencies.
-pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> Result<Built, String> {
+pub fn everything(root: &Path, profile: &str, libraries: &[Library], programs: &[Program]) -> Result<Built, String> {
     let packages = libraries.iter().map(|library| &*library.package);
     let packages = packages.chain(programs.iter().map(|program| &*program.name)).chain([DAEMON]);
-    let (mut built, crates) = run(cargo(root, "release", packages).env(COMMIT, commit(root)))?;
+    let (mut built, crates) = run(&mut cargo(root, profile, packages))?;
+    benchmarks::build(root, profile, &mut built)?;
     for library in libraries.iter().filter(|library| library.archive.is_some()) {
         archive::prepare(library, &mut built)?;
     }
-    // Strip the sentinel: it is built with the daemon's cargo profile, whose line tables would be most of its size.
+    // Strip the sentinel: the profile `packaged` gives it the daemon's line tables, which would be most of its size.
     archive::strip(SENTINEL, &mut built)?;
     let generated = root.join("target/stage").join(notices::CRATES);
     put::write_over(&generated, notices::text(&crates)?.as_bytes(), 0o644)?;
@@ -36,25 +34,18 @@ pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> R
     Ok(built)
 }
 
-/// The commit that the programs show in their version: `EVENSONG_COMMIT` if that is set, and otherwise git's `HEAD`,
-/// with `.dirty` if tracked files differ from it. Empty if the variable is unset and `root` is not a git checkout.
-fn commit(root: &Path) -> String {
-    let git = |arguments: &[&str]| {
-        let output = Command::new("git").arg("--no-optional-locks").args(arguments).current_dir(root).output().ok()?;
-        String::from_utf8(output.stdout).ok().filter(|_| output.status.success() && root.join(".git").exists())
-    };
-    let describe = || {
-        let is_clean = git(&["status", "--porcelain", "--untracked-files=no"])?.is_empty();
-        Some(format!("{}{}", git(&["rev-parse", "--short=12", "HEAD"])?.trim(), if is_clean { "" } else { ".dirty" }))
-    };
-    std::env::var(COMMIT).ok().or_else(describe).unwrap_or_default()
-}
-
 /// A `cargo build` command.
 pub fn cargo<'a>(root: &Path, profile: &str, packages: impl IntoIterator<Item = &'a str>) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(["build", "--profile", profile]).args(packages.into_iter().flat_map(|package| ["-p", package]));
     command.current_dir(root);
+    // `cargo run` and `cargo test` describe their package in these variables. The build script of ring watches them, so
+    // ring and all that depends on it would be compiled again after `make demo` or a plain `cargo build --release`.
+    let describes_package =
+        |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") || name == "OUT_DIR";
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(describes_package)) {
+        command.env_remove(name);
+    }
     command
 }
 

@@ -5,6 +5,7 @@
 //! directory of its own. The module `plan` lists every file and its destination.
 
 mod archive;
+mod benchmarks;
 mod build;
 mod defaults;
 mod dist;
@@ -16,12 +17,14 @@ mod notices;
 mod packages;
 mod plan;
 mod put;
+mod sources;
 mod system;
 mod units;
 
 use clap::builder::{OsStringValueParser, PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand};
 use plan::Origin;
+use sources::Sources;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -34,6 +37,9 @@ struct Cli {
     /// Library generations to build or install
     #[arg(long, value_enum, default_value = "all", global = true)]
     generations: plan::Generations,
+    /// Cargo profile of the staged programs and libraries
+    #[arg(long, default_value = "release", global = true)]
+    profile: String,
     #[command(subcommand)]
     command: Command,
 }
@@ -42,6 +48,8 @@ struct Cli {
 enum Command {
     /// Build, and install into target/stage/usr
     Stage,
+    /// Fail unless target/stage/usr was made from the sources as they are now
+    IsStaged,
     /// Install the staged files
     Install(Directories),
     /// Build the 32-bit libraries, and install them into target/stage/usr/lib32
@@ -136,13 +144,17 @@ fn run(cli: &Cli) -> Result<(), String> {
         put::replace_file(&stage.join("evensong-stage"), &tool, 0o755).map(drop)
     };
     match &cli.command {
-        Command::Stage => {
+        Command::Stage => Sources::read(&root, generations, &cli.profile).stage_with(|| {
             let (libraries, programs) = (plan::libraries(&root, generations)?, plan::programs(&root)?);
-            let built = build::everything(&root, &libraries, &programs)?;
+            let built = build::everything(&root, &cli.profile, &libraries, &programs)?;
             let items = plan::everything(&root, generations, &libraries, &programs, Origin::Build(&built))?;
             install("staged", put::install, &items, &staged)?;
             copy_tool()
-        }
+        }),
+        Command::IsStaged => match Sources::read(&root, generations, &cli.profile).is_staged() {
+            true => Ok(()),
+            false => Err("the staged tree is out of date: run make".to_owned()),
+        },
         Command::Install(directories) => {
             let (libraries, programs) = (plan::libraries(&root, generations)?, plan::programs(&root)?);
             let items = plan::everything(&root, generations, &libraries, &programs, Origin::Stage(&staged))?;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::plan::Place;
+use crate::plan::{Place, MANUAL};
 use crate::{put, Directories};
 
 /// Each search path variable, with the directories that it needs.
@@ -29,9 +29,12 @@ pub fn text(directories: &Directories) -> String {
             text += &format!("    export {variable}={value}\"${{{variable}:+:${variable}}}\"\n");
         }
     }
-    text += "    cc -o hello examples/hello.c $(pkg-config --cflags --libs libcpg libcorosync_common)\n";
+    let manual = put::place(directories, Place::Data).join(MANUAL);
+    let hello = quoted(&manual.join("examples/hello.c"));
+    text += &format!("    cc -o hello {hello} $(pkg-config --cflags --libs libcpg libcorosync_common)\n");
     text += "    evensong sandbox -- ./hello\n";
-    text += "\nFor existing binaries, see docs/programming/LEGACY.md.\n";
+    text += &format!("\nThe manual is in {}. To measure throughput, see man evsbench.\n", manual.display());
+    text += "For existing binaries, see docs/programming/LEGACY.md.\n";
     text + "For a real cluster, see docs/operating/FIRST-CLUSTER.md.\n"
 }
 

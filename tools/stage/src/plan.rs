@@ -1,10 +1,11 @@
 //! The list of everything that is installed: from where, to which directory, under which name.
 //!
 //! Libraries come from the table `ffi/abi/libraries.tsv`, commands from `cmd/commands.tsv`, headers from `include/`,
-//! pkg-config files from `pkgconfig/`, manual pages from `man/` and units and data files from `dist/`.
+//! pkg-config files from `pkgconfig/`, manual pages from `man/`, the manual from `docs/` and `examples/`, and units
+//! and data files from `dist/`.
 
 use crate::build::{Built, DAEMON, SENTINEL};
-use crate::{dist, libqb, notices, packages, put, Directories};
+use crate::{benchmarks, dist, libqb, notices, packages, put, Directories};
 use clap::ValueEnum;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -28,7 +29,7 @@ pub struct Library {
 }
 
 /// Which libraries, and with them which headers, are built and installed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, ValueEnum)]
 pub enum Generations {
     /// All generations
     All,
@@ -82,6 +83,9 @@ impl Item {
         Item { place, name: name.into(), mode, source }
     }
 }
+
+/// The directory of the manual and the examples, below the data directory.
+pub const MANUAL: &str = "doc/evensong";
 
 /// Other names the daemon is known by.
 const ALIASES: [&str; 2] = ["corosync", "aisexec"];
@@ -165,14 +169,34 @@ pub fn everything(
         items.extend(dist::completions(&program, name)?);
         items.push(Item::new(*place, name, 0o755, Source::File(program)));
     }
+    for (name, _) in benchmarks::PROGRAMS {
+        items.push(Item::new(Place::Bin, name, 0o755, Source::File(origin.file(name, Place::Bin, name)?)));
+    }
     items.extend(dist::files(root)?);
+    items.extend(manual(root)?);
     items.extend(licences(root, origin)?);
     push_tree_files(&mut items, root, generations)?;
     Ok(items)
 }
 
+/// The pages that the manual pages cite, and the C examples. They keep their places relative to each other, so that the
+/// links between them work.
+fn manual(root: &Path) -> Result<Vec<Item>, String> {
+    let mut files = Vec::from(["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE"].map(|name| root.join(name)));
+    files.extend(files_below(&root.join("docs"))?);
+    files.extend(files_below(&root.join("examples"))?);
+    // The directories may also hold an editor's backups, or compiled examples.
+    let is_page = |path: &PathBuf| {
+        path.ends_with("LICENSE")
+            || path.extension().is_some_and(|it| ["md", "svg", "json", "c"].iter().any(|e| it == *e))
+    };
+    let item =
+        |path: PathBuf| Item::new(Place::Data, Path::new(MANUAL).join(below(&path, root)), 0o644, Source::File(path));
+    Ok(files.into_iter().filter(is_page).map(item).collect())
+}
+
 fn licences(root: &Path, origin: Origin<'_>) -> Result<Vec<Item>, String> {
-    let installed = |name: &str| format!("doc/evensong/licences/{name}");
+    let installed = |name: &str| format!("{MANUAL}/licences/{name}");
     let file = |name: &str| origin.file(name, Place::Data, &installed(name));
     let mut files = vec![("LICENSE", root.join("LICENSE")), (notices::CRATES, file(notices::CRATES)?)];
     files.extend(Some((notices::STANDARD_LIBRARY, file(notices::STANDARD_LIBRARY)?)).filter(|(_, path)| path.exists()));

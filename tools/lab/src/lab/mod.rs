@@ -128,6 +128,8 @@ impl Lab {
                 return Err(format!("{tool} is not installed (`make deps` installs it)"));
             }
         }
+        // An update of the staged tree must not happen later, in a node's namespaces or while a test waits.
+        crate::stage::usr();
         let nodes: Vec<Node> = (1..=nodes).map(|number| Node::new(number, nodes)).collect::<Result<_, _>>()?;
         let network = Network::new(&nodes, mtu)?;
         let lab = Lab { nodes, network, config: std::sync::Mutex::default() };

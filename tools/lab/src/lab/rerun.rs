@@ -23,6 +23,8 @@ pub(super) fn adapt(config: Config) -> Config {
 /// Repeats, over knet, those tests of this executable whose names contain one of `filters`.
 pub fn rerun_over_knet(filters: &[&str]) {
     assert!(!is_rerun(), "with {OVER_KNET}=1, pass `--skip over_knet`");
+    // An update of the staged tree must not count towards the timeout.
+    crate::stage::usr();
     let tests = Program::new(std::env::current_exe().expect("the test's path")).args(filters).env(OVER_KNET, "1");
     let done = tests.timeout(Duration::from_secs(600)).run();
     let output = format!("{}{}", done.stdout, done.stderr);

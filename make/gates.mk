@@ -1,0 +1,68 @@
+# The gates before a release, which run the targets of the other files.
+
+SOAK_SECONDS  ?= 14400
+STORM_SECONDS ?= 1800
+
+# The parts of the gates. In make verify, the computing parts run at idle priority beside the waiting ones. The others
+# run alone, because they measure time or need both CPUs.
+VERIFY_ALONE     = deny test-loaded bench-check
+VERIFY_WAITING   = test-upgrade test-stack test-failures lab-contract
+VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-large mutations loom fuzz
+VERIFY_PLATFORMS = test-lib32 test-without-corosync test-container test-packages test-cts test-vm test-rpm test-emulated
+SOAK = quorum-search sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check lab-slow
+# $(call gate,SETTINGS) runs the stages that follow it. The settings reach the parts through the environment. A part's
+# result also depends on the variables in GATE_VARIABLES.
+GATE_VARIABLES = ONE_IN FUZZ_SECONDS QUORUM_DEPTHS RELEASE_TREE RELEASES SCENARIOS SCENARIO KIND SEED SCHEDULES ARCHES \
+                 DAEMON CTS_ARGS TEST_ARGS GENERATIONS
+gate = $(1) EVENSONG_REQUIRE_ALL=1 GATE_SETTINGS="$(foreach name,$(GATE_VARIABLES),$(name)=$($(name)))" bash tools/gate.sh $@
+
+.PHONY: verify verify-platforms soak soak-sweeps soak-random
+
+help::
+	@echo
+	@echo 'Before a release:'
+	@echo '  make verify        the checks that are too long for CI, in about an hour; needs root, and can be resumed'
+	@echo '  make verify-platforms'
+	@echo '                     the checks in containers, virtual machines and emulators; can be resumed'
+	@echo '  make soak          soak-sweeps, then soak-random'
+	@echo '  make soak-sweeps   the whole sweeps, and the comparisons on real daemons; can be resumed'
+	@echo '  make soak-random   new seeds: restarts and partitions for STORM_SECONDS=1800, then the simulator for'
+	@echo '                     SOAK_SECONDS=14400'
+
+verify: ONE_IN = 10
+verify: FUZZ_SECONDS = 30
+verify: need stage
+	@$(call gate,ONE_IN=$(ONE_IN) FUZZ_SECONDS=$(FUZZ_SECONDS)) '$(VERIFY_ALONE)' '$(VERIFY_WAITING) + $(VERIFY_COMPUTING)'
+
+verify-platforms:
+	@$(call gate) '$(VERIFY_PLATFORMS)'
+
+soak:
+	@$(MAKE) --no-print-directory -j1 --keep-going soak-sweeps soak-random
+
+soak-sweeps:
+	@$(call gate) '$(SOAK)'
+
+# First the property tests and the tests on real daemons, including the storm of restarts and partitions. Then the
+# simulator, with a quarter of SOAK_SECONDS for each of: ordinary runs; knet links, SA Forum services and failover; flow
+# control; and runs with half an hour of continuous faults.
+soak-random: need stage
+	export PROPTEST_RNG_SEED="$$(date +%s)"; echo "PROPTEST_RNG_SEED=$$PROPTEST_RNG_SEED"; \
+	    PROPTEST_CASES=4096 $(CARGO) test $(UNIT_TESTS) --tests
+	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
+	    $(CARGO) test $(SYSTEM_TESTS) --test storm -- --nocapture
+	$(CARGO) test $(SYSTEM_TESTS) --test diagnosis -- --ignored
+	EVENSONG_SEED="$$(date +%s)" EVENSONG_SEEDS=100 $(CARGO) test $(SYSTEM_TESTS) --test differential -- --include-ignored
+	EVENSONG_LAB_KNET=1 $(CARGO) test $(SYSTEM_TESTS) --test backpressure -- --skip over_knet
+	$(SIM) --seed "$$(date +%s)000000" --seeds 1000000000 \
+	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
+	for profile in links saf failover; do \
+	    $(SIM) --profile $$profile --seed "$$(date +%s)000000" \
+	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 12)) --keep-going || exit; \
+	done
+	for profile in $(LOAD_PROFILES) $(LOAD_PROFILES:%='% --knet'); do \
+	    $(SIM) --profile $$profile --seed "$$(date +%s)000000" \
+	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 24)) --keep-going || exit; \
+	done
+	$(SIM) --profile storm --seed "$$(date +%s)" --seeds 1000000000 \
+	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going

@@ -1,0 +1,68 @@
+# The deterministic simulator, and the quorum search.
+
+SIM_ARGS ?=
+# The bounds of make quorum-search, each as NODES:DEPTH:DEPTH. The first depth applies to the search with all kinds of
+# step, the second to the search in which service synchronization is never interrupted.
+QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
+# The long sweeps play one in this many of their seeds.
+ONE_IN ?= 1
+seeds = $$((($(1) + $(ONE_IN) - 1) / $(ONE_IN)))
+SIM = $(CARGO) run -q --profile plain -p evensong-sim --
+# The searches of the membership contract, each with its number of seeds.
+SEARCHES = faults:1000 slow:200 longer:200 operator:200 network:200
+# The seeds of each scenario file. `make test` plays seed 0.
+SCENARIO_SEEDS = 20
+# libknet has fixed times of its own, so corosync does not pass the search with longer timeouts.
+SELF_CHECKS = $(filter-out longer:%,$(SEARCHES))
+LOAD_PROFILES = congestion readers reader-faults
+
+.PHONY: sim sim-check sim-contract sim-failover sim-relay sim-large sim-hashes mutations quorum-search
+
+help::
+	@echo
+	@echo 'The simulator:'
+	@echo '  make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
+	@echo '  make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
+	@echo '  make sim-contract  the membership contract: the searches, more seeds of the scenarios, and the explorer'
+	@echo '  make sim-failover  50,000 simulated clusters with one bad node'
+	@echo '  make sim-relay     20,000 simulated clusters that relay bulk data under faults'
+	@echo '  make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
+	@echo '  make sim-hashes    a hash of 200 simulated runs per profile, which a pure restructuring keeps'
+	@echo '  make mutations     disable one protocol rule at a time; the simulator must detect each'
+	@echo '  make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
+
+sim:
+	$(SIM) $(if $(SIM_ARGS),$(SIM_ARGS),--seeds 300 --keep-going)
+
+sim-check:
+	$(run_sim_tests)
+
+# Each command runs even if an earlier one failed.
+sim-contract:
+	@status=0; for run in $(SEARCHES:%=search:%) $(SELF_CHECKS:%=self-check:%); do set -- $$(echo $$run | tr : ' '); \
+	    $(SIM) contract $$1 --kind $$2 --seeds $(call seeds,$$3) || status=1; \
+	done; $(SIM) contract scenarios --seed 1 --seeds $(call seeds,$(SCENARIO_SEEDS)) || status=1; \
+	$(SIM) contract explore --depth 2 --one-in $(ONE_IN) && exit $$status
+
+sim-failover:
+	$(SIM) --profile failover --seeds $(call seeds,50000) --keep-going
+
+sim-relay:
+	$(SIM) --profile relay --seeds $(call seeds,20000) --keep-going
+
+sim-large:
+	$(CARGO) test --profile plain -p evensong-sim --test scripted -- --ignored large:: relay::
+	$(SIM) --profile large --seeds $(call seeds,500) --keep-going
+
+sim-hashes:
+	@for profile in mixed membership plain hostile links saf failover $(LOAD_PROFILES); do \
+	    report=$$($(SIM) --profile $$profile --seeds 200) || { echo "$$report"; exit 1; }; \
+	    echo "$$profile: $$(echo "$$report" | grep '^trace hash')"; \
+	done
+
+quorum-search:
+	QUORUM_DEPTHS='$(QUORUM_DEPTHS)' $(CARGO) test --profile plain -p evensong-core --lib deep_search -- --ignored --nocapture
+
+# Disabling protocol rules needs a cargo feature of the core, so this build has its own target directory.
+mutations:
+	$(CARGO) run -q --profile plain -p evensong-sim --features mutation --target-dir target/mutation -- --mutations
