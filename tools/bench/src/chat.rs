@@ -6,7 +6,6 @@
 use std::cell::Cell;
 
 use evensong_lab::lab::Config;
-use evensong_lab::Program;
 
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
@@ -27,17 +26,17 @@ pub const SPEC: Spec = Spec {
 };
 
 /// By how much the nice value of the send threads is lowered in the boosted cases.
-const BOOST: usize = 2;
+pub const BOOST: usize = 2;
 const ROOMS: [usize; 3] = [10, 20, 30];
 /// Messages per user in the published cases.
-const MESSAGES: usize = 300;
+pub const MESSAGES: usize = 300;
 /// A run on evensong that takes longer than this is taken to have lost a message, and fails.
-const COMPLETION_SECONDS: f64 = 30.0;
+pub const COMPLETION_SECONDS: f64 = 30.0;
 /// A published run repeats the experiment until it has measured for this long.
 const PUBLISHED_SECONDS: f64 = 2.0;
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    let probe = Program::new(session.program("chatbench")).env("LD_LIBRARY_PATH", evensong_lab::stage::lib());
+    let probe = session.ours.client(&session.program("chatbench"));
     let may_boost = probe.args(format!("-m tcp -r 1 -n 1 -b {BOOST}").split(' ')).run().code() == Some(0);
     if !may_boost {
         report.skip("chat with a priority boost", "it needs CAP_SYS_NICE");
@@ -165,7 +164,7 @@ impl Chat<'_> {
 }
 
 /// The throughput, the seconds, and whether every message was delivered within the limit.
-fn run_once(target: &Target, label: &str, line: &str, limit: f64) -> Result<(f64, f64, bool), String> {
+pub fn run_once(target: &Target, label: &str, line: &str, limit: f64) -> Result<(f64, f64, bool), String> {
     let value = target.run(label, &format!("{line} -t {limit}"), limit)?.pop().unwrap_or_default();
     let result = || Some((value["per_second"].as_f64()?, value["seconds"].as_f64()?, value["complete"].as_bool()?));
     result().ok_or_else(|| "chatbench printed no result".into())

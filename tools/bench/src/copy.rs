@@ -37,6 +37,11 @@ const GROUPS: [(&str, usize); 2] = [("evsbench", 1), ("cpg, 8 more members", 9)]
 /// The only message size at which the table shows routines other than `SELECTED`. The plot shows all sizes.
 const TABLE_SIZE: usize = 40_000;
 
+/// Whether this CPU can run evensong's own copy routine.
+pub fn has_avx2() -> bool {
+    routines().contains(&"avx2")
+}
+
 /// The routines of `c/copy.h` that this CPU can run, libc first.
 fn routines() -> Vec<&'static str> {
     #[cfg(target_arch = "x86_64")]
@@ -124,12 +129,16 @@ fn alone(session: &Session, span: usize, sizes: &[usize], routines: &[&str], sec
 
 /// Evensong with an environment that makes it copy with `routine`. For `SELECTED`, the environment is unchanged.
 fn side(session: &Session, routine: &str, preload: &Path) -> Side {
-    let mut side = session.ours.clone();
-    if routine != SELECTED {
-        side.environment.push(("EVENSONG_COPY", LIBC.into()));
-    }
+    let mut side = if routine == SELECTED { session.ours.clone() } else { with_libc(session) };
     if routine != SELECTED && routine != LIBC {
         side.environment.extend([("LD_PRELOAD", preload.into()), ("COPY_ROUTINE", routine.into())]);
     }
+    side
+}
+
+/// Evensong with an environment that makes it use memcpy for all copies.
+pub fn with_libc(session: &Session) -> Side {
+    let mut side = session.ours.clone();
+    side.environment.push(("EVENSONG_COPY", LIBC.into()));
     side
 }

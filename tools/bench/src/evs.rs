@@ -24,7 +24,7 @@ pub const SPEC: Spec = Spec {
     measure,
 };
 
-const NODES: usize = 4;
+pub const NODES: usize = 4;
 /// The sizes in the table. With `--full`, the plot has all fifty sizes of openais's evsbench: 1, 1001, ... 49001.
 const TABULATED: [usize; 4] = [1, 1001, 10_001, 49_001];
 

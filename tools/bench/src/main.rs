@@ -14,6 +14,7 @@ mod compile;
 mod copy;
 mod everyday;
 mod evs;
+mod experiments;
 mod failover;
 mod interrupt;
 mod knet;
@@ -30,6 +31,7 @@ mod resources;
 mod ring;
 mod rust;
 mod saf;
+mod sandbox;
 mod scale;
 mod screen;
 mod section;
@@ -45,6 +47,7 @@ mod zc;
 
 use clap::{Parser, ValueEnum};
 use compile::Headers;
+use experiments::Plan;
 use interrupt::Interrupt;
 use plan::Extent;
 use report::{Record, Report};
@@ -92,6 +95,9 @@ struct Cli {
     /// Measure the documented cases in about two hours, and update the published results and their pages
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
+    /// Answer four questions from developers' mailing lists instead, without root and in two minutes
+    #[arg(long, conflicts_with_all = ["vs", "require_vs", "only", "case", "bulk", "Variation", "baseline", "quick", "full", "update", "sched"])]
+    experiments: bool,
     /// Keep the other sections of the report in the output directory
     #[arg(long)]
     update: bool,
@@ -150,7 +156,10 @@ fn main() -> ExitCode {
 }
 
 fn parse_seconds(text: &str) -> Result<f64, &'static str> {
-    text.parse().ok().filter(|seconds| (0.001..=86_400.0).contains(seconds)).ok_or("not a number from 0.001 to 86400")
+    text.parse()
+        .ok()
+        .filter(|seconds| (0.001..=86_400.0).contains(seconds))
+        .ok_or("expected a number from 0.001 to 86400")
 }
 
 fn run(cli: &Cli) -> Result<ExitCode, String> {
@@ -165,6 +174,12 @@ fn run(cli: &Cli) -> Result<ExitCode, String> {
     let interrupt = Interrupt::watch().map_err(|e| format!("signals: {e}"))?;
     let work = WorkDirectory::new()?;
     let directory = root.join(if cli.publish { Path::new(output::PUBLISHED) } else { &cli.output });
+    // A wrong --output must not show only after the measurement.
+    fs::create_dir_all(&directory)
+        .map_err(|e| format!("{}: {e}; give --output a writable directory", directory.display()))?;
+    if cli.experiments {
+        return run_experiments(cli, &root, &work.0, &directory, interrupt).map(|()| ExitCode::SUCCESS);
+    }
     let mut report = open_report(cli, &directory.join(output::JSON))?;
     let mut session = prepare(cli, &root, &work.0, interrupt, &mut report)?;
     let (mut failed, mut missing) = (Vec::new(), Vec::new());
@@ -195,6 +210,49 @@ fn run(cli: &Cli) -> Result<ExitCode, String> {
     Ok(if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+fn run_experiments(cli: &Cli, root: &Path, work: &Path, directory: &Path, interrupt: Interrupt) -> Result<(), String> {
+    let Plan { pairs, seconds } = Plan::DEFAULT;
+    let plan = Plan { pairs: cli.runs.unwrap_or(pairs), seconds: cli.seconds.unwrap_or(seconds) };
+    if plan.pairs < experiments::PAIRS_MIN {
+        return Err(format!(
+            "--runs {} cannot tell a difference from noise: use {} or more",
+            plan.pairs,
+            experiments::PAIRS_MIN
+        ));
+    }
+    let ours = Side::evensong("evensong", &root.join("target/stage/usr"), false)?;
+    let screen = screen::Screen::new(plan.estimate()).brief();
+    let mut session =
+        Session { quiet: Duration::from_secs(cli.wait_quiet), ..Session::alone(ours, work, interrupt, screen) };
+    compile_programs(root, &session, Build::Evensong, &experiments::PROGRAMS)?;
+    let mut report = Report { runs: plan.pairs, seconds_per_size: plan.seconds, quick: false, ..new_report(cli) };
+    let watch = others::Watch::start(&[]);
+    let outcome = experiments::run(&mut session, plan, &mut report);
+    session.screen.clear();
+    outcome?;
+    report
+        .notes
+        .extend((!copy::has_avx2()).then(|| "this CPU lacks AVX2, so both sides of question 3 used memcpy".to_owned()));
+    report.notes.extend(disturbance(&watch, experiments::NAME));
+    report.notes.iter().for_each(|note| session.screen.line(&format!("\nWarning: {note}.")));
+    output::save_experiments(&report, directory)?;
+    session
+        .screen
+        .line(&format!("\nAll runs and a plot are in {}.{{json,svg}}.", directory.join(experiments::NAME).display()));
+    if cli.publish {
+        output::update_docs(root)?;
+    }
+    Ok(())
+}
+
+/// A note if other processes have used much of the CPUs since `watch` began. Call it once the daemons have exited: the
+/// CPU time of exited children counts as the benchmark's own.
+fn disturbance(watch: &others::Watch, during: &str) -> Option<String> {
+    let foreign = watch.share(&[]);
+    (foreign > others::DISTURBED)
+        .then(|| format!("other processes used {:.0} % of the CPUs during `{during}`", foreign * 100.0))
+}
+
 /// Measures one section into a report of its own.
 fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session) -> (Record, Report) {
     let (spec, start) = (section.spec(), Instant::now());
@@ -216,12 +274,7 @@ fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session)
         None => compile_programs(root, session, Build::Evensong, spec.programs)
             .and_then(|()| session::catch_panic(|| (spec.measure)(session, extent, &mut part)).flatten()),
     };
-    // `share` counts the CPU time of exited children as the benchmark's own. The section's daemons have exited by now,
-    // so their process ids need not be passed.
-    let foreign = watch.share(&[]);
-    if foreign > others::DISTURBED && !part.rows.is_empty() {
-        part.notes.push(format!("other processes used {:.0} % of the CPUs during `{}`", foreign * 100.0, spec.key));
-    }
+    part.notes.extend(disturbance(&watch, spec.key).filter(|_| !part.rows.is_empty()));
     let empty = (part.rows.is_empty() && !part.skipped).then(|| "no case matches --case".to_owned());
     if let Some(why) = outcome.err().or(empty) {
         session.screen.line(&why);
@@ -290,12 +343,10 @@ fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &m
             None
         }
     };
-    let programs = work.join("programs");
     let total: f64 = sections(cli).into_iter().map(|section| section.spec().estimate(extent(cli, section))).sum();
     let hint = if level(cli) >= Level::Publish { "" } else { ", --full for stable results" };
     println!("Estimated time: {:.1} minutes. Use --only to select sections{hint}.", total / 60.0);
     Ok(Session {
-        ours,
         corosync,
         baseline,
         compare: cli.vs != Versus::None,
@@ -304,12 +355,8 @@ fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &m
         bulk: cli.bulk,
         variation: cli.variation,
         cases: cli.case.clone(),
-        daemons: Default::default(),
-        groups: Default::default(),
-        programs,
-        interrupt,
         quiet: Duration::from_secs(cli.wait_quiet),
-        screen: screen::Screen::new(total),
+        ..Session::alone(ours, work, interrupt, screen::Screen::new(total))
     })
 }
 

@@ -1,14 +1,14 @@
 //! Saves and loads benchmark reports, and generates the documentation's tables and plots from the published report.
 //!
 //! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is `machine`, `tables`,
-//! the name of a table in [`summary`], or else the key of a section, which inserts its plot.
+//! `experiments`, the name of a table in [`summary`], or else the key of a section, which inserts its plot.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::report::Report;
 use crate::section::Section;
-use crate::{plot, summary, table};
+use crate::{experiments, plot, summary, table};
 
 /// The directory of the published report and its plots, in the source tree.
 pub const PUBLISHED: &str = "docs/reference/performance";
@@ -19,6 +19,8 @@ const PAGES: [&str; 4] = [
     "docs/reference/performance/TABLES.md",
     "README.md",
 ];
+/// This page shows a report of its own.
+const EXPERIMENTS_PAGE: &str = "docs/concepts/EXPERIMENTS.md";
 const BEGIN: &str = "<!-- bench:";
 const END: &str = "<!-- /bench -->";
 
@@ -55,12 +57,25 @@ pub fn save(report: &Report, directory: &Path) -> Result<(), String> {
     write(files)
 }
 
-/// Makes `report` the published report, and regenerates the documentation. The JSON file has one row per line, for
-/// readable diffs. Paths within `root` are made relative.
-pub fn publish(report: &Report, root: &Path) -> Result<(), String> {
+/// Writes the JSON and the plot of the experiments.
+pub fn save_experiments(report: &Report, directory: &Path) -> Result<(), String> {
+    let path = directory.join(experiments::NAME);
+    write(vec![
+        (path.with_extension("json"), json_by_rows(report)?),
+        (path.with_extension("svg"), experiments::svg(report)),
+    ])
+}
+
+/// A report as JSON with one row per line, for readable diffs.
+fn json_by_rows(report: &Report) -> Result<String, String> {
     let json = serde_json::to_string(report).map_err(|e| e.to_string())?;
-    let json = json.replace("{\"section\":", "\n{\"section\":").replace(&format!("\"{}/", root.display()), "\"");
-    write(vec![(root.join(PUBLISHED).join(JSON), json + "\n")])?;
+    Ok(json.replace("{\"section\":", "\n{\"section\":") + "\n")
+}
+
+/// Makes `report` the published report, and regenerates the documentation. Paths within `root` are made relative.
+pub fn publish(report: &Report, root: &Path) -> Result<(), String> {
+    let json = json_by_rows(report)?.replace(&format!("\"{}/", root.display()), "\"");
+    write(vec![(root.join(PUBLISHED).join(JSON), json)])?;
     update_docs(root)
 }
 
@@ -72,10 +87,12 @@ pub fn update_docs(root: &Path) -> Result<(), String> {
 /// Generates the pages, and the plots that `docs/concepts/PERFORMANCE.md` shows, without writing them.
 fn docs(root: &Path) -> Result<Files, String> {
     let report = load(&root.join(PUBLISHED).join(JSON))?.for_readers();
+    let answers_path = root.join(PUBLISHED).join(experiments::NAME);
+    let answers = load(&answers_path.with_extension("json"))?;
     let mut files = Files::new();
-    for page in PAGES {
+    for (page, report) in PAGES.map(|page| (page, &report)).into_iter().chain([(EXPERIMENTS_PAGE, &answers)]) {
         let path = root.join(page);
-        let text = fill(&read(&path)?, &report).map_err(|why| format!("{page}: {why}"))?;
+        let text = fill(&read(&path)?, report).map_err(|why| format!("{page}: {why}"))?;
         files.push((path, text));
     }
     let is_shown = |(plot, _): &(PathBuf, String)| {
@@ -83,6 +100,7 @@ fn docs(root: &Path) -> Result<Files, String> {
     };
     let plots = Vec::from_iter(plots(&report, &root.join(PUBLISHED)).into_iter().filter(is_shown));
     files.extend(plots);
+    files.push((answers_path.with_extension("svg"), experiments::svg(&answers)));
     Ok(files)
 }
 
@@ -103,6 +121,7 @@ fn block(name: &str, report: &Report) -> Result<String, String> {
     }
     match (name, Section::all().find(|section| section.key() == name)) {
         ("machine", _) => Ok(table::machine(report)),
+        (experiments::NAME, _) => Ok(experiments::markdown(report)),
         ("tables", _) => Ok(table::markdown(report)),
         (_, Some(section)) => Ok(match plot::svg(report, section) {
             Some(_) => format!("![{}](../reference/performance/{name}.svg)", section.spec().title),

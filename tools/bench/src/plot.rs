@@ -15,7 +15,7 @@ const TITLE_HEIGHT: f64 = 36.0;
 const LEGEND_WIDTH: f64 = 200.0;
 const LEGEND_HEIGHT: f64 = 18.0;
 /// The Okabe-Ito palette, which colour-blind readers can tell apart.
-const COLOURS: [&str; 7] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000"];
+pub const COLOURS: [&str; 7] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000"];
 
 /// The x axis of a plot. The y axis is chosen automatically: it is logarithmic if a panel's values span more than a
 /// factor of ten, and otherwise starts at zero.
@@ -67,10 +67,7 @@ pub fn svg(report: &Report, section: Section) -> Option<String> {
     let columns = panels.len().min(2);
     let top = TITLE_HEIGHT + LEGEND_HEIGHT * lines.len().div_ceil(2 * columns) as f64;
     let (width, height) = (WIDTH * columns as f64, top + HEIGHT * panels.len().div_ceil(columns) as f64);
-    let mut svg = format!(
-        "<svg xmlns='http://www.w3.org/2000/svg' width='{width}' height='{height}' viewBox='0 0 {width} {height}' \
-         font-family='sans-serif' font-size='12'>\n<rect width='100%' height='100%' fill='white'/>\n"
-    );
+    let mut svg = header(width, height);
     svg += &text(12.0, 22.0, "font-size='15'", section.spec().title);
     for (index, (line, colour)) in lines.iter().zip(COLOURS.iter().cycle()).enumerate() {
         let x = LEFT + LEGEND_WIDTH * (index % (2 * columns)) as f64;
@@ -84,6 +81,14 @@ pub fn svg(report: &Report, section: Section) -> Option<String> {
         svg += &format!("<g transform='translate({x} {y})'>\n{}</g>\n", panel(&own, &lines, axis));
     }
     Some(svg + "</svg>\n")
+}
+
+/// The start of an SVG file with a white background.
+pub fn header(width: f64, height: f64) -> String {
+    format!(
+        "<svg xmlns='http://www.w3.org/2000/svg' width='{width}' height='{height}' viewBox='0 0 {width} {height}' \
+         font-family='sans-serif' font-size='12'>\n<rect width='100%' height='100%' fill='white'/>\n"
+    )
 }
 
 /// The different items, in the order of their first appearance.
@@ -172,7 +177,7 @@ fn tick_label(value: f64) -> String {
     format!("{}{suffix}", (value / unit * precision).round() / precision)
 }
 
-fn text(x: f64, y: f64, attributes: &str, content: &str) -> String {
+pub fn text(x: f64, y: f64, attributes: &str, content: &str) -> String {
     format!("<text x='{x:.1}' y='{y:.1}' {attributes}>{}</text>\n", content.replace('&', "&amp;").replace('<', "&lt;"))
 }
 

@@ -7,6 +7,8 @@ use std::time::Instant;
 /// The terminal.
 pub struct Screen {
     terminal: bool,
+    /// Whether the lines of single runs are shown.
+    shows_details: bool,
     /// When the current section began.
     started: Instant,
     /// The estimated seconds of the current section.
@@ -20,7 +22,26 @@ pub struct Screen {
 impl Screen {
     /// `total` is the estimated duration of the session in seconds.
     pub fn new(total: f64) -> Screen {
-        Screen { terminal: io::stderr().is_terminal(), started: Instant::now(), current: 0.0, total, done: 0.0 }
+        Screen {
+            terminal: io::stderr().is_terminal(),
+            shows_details: true,
+            started: Instant::now(),
+            current: 0.0,
+            total,
+            done: 0.0,
+        }
+    }
+
+    /// The same screen, without the lines of single runs.
+    pub fn brief(self) -> Screen {
+        Screen { shows_details: false, ..self }
+    }
+
+    /// Prints a line about a single run.
+    pub fn detail(&self, text: &str) {
+        if self.shows_details {
+            self.line(text);
+        }
     }
 
     /// Prints a permanent line.

@@ -51,6 +51,27 @@ pub struct Session {
 }
 
 impl Session {
+    /// A session that measures only evensong, and needs no privileges. It keeps its files in `work`.
+    pub fn alone(ours: Side, work: &Path, interrupt: Interrupt, screen: Screen) -> Session {
+        Session {
+            ours,
+            corosync: None,
+            baseline: None,
+            compare: false,
+            realtime: false,
+            namespaces: Err("this run uses no network namespaces".to_owned()),
+            bulk: false,
+            variation: Variation::default(),
+            cases: Vec::new(),
+            daemons: RefCell::default(),
+            groups: Cell::default(),
+            programs: work.join("programs"),
+            interrupt,
+            quiet: Duration::ZERO,
+            screen,
+        }
+    }
+
     /// A compiled program.
     pub fn program(&self, name: &str) -> PathBuf {
         self.programs.join(name)
@@ -91,7 +112,7 @@ impl Session {
     pub fn record_daemon(&self, side: &Side, pid: u32) -> Result<(), String> {
         if !self.daemons.borrow().contains_key(side.name) {
             let mut facts = facts(side, pid, &self.program("cpgbench"))?;
-            self.screen.line(&format!("{:<9}{}, {}, {}", side.name, facts.version, facts.scheduling, facts.library));
+            self.screen.detail(&format!("{:<9}{}, {}, {}", side.name, facts.version, facts.scheduling, facts.library));
             if side.name == Build::Baseline.name() {
                 // A path outside the tree means nothing in a published report.
                 facts.library.clear();
@@ -144,7 +165,7 @@ impl Session {
             Ok(values) => rows.iter_mut().zip(values).for_each(|(row, value)| row.column(column).push(value)),
             Err(why) => {
                 let note = format!("{label}: {why}");
-                self.screen.line(&note);
+                self.screen.detail(&note);
                 report.notes.push(note);
                 report.failed |= column == Column::Ours;
             }

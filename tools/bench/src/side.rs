@@ -21,6 +21,8 @@ pub struct Side {
     config: String,
     /// Additional environment variables for a daemon without namespaces and its clients.
     pub environment: Vec<(&'static str, OsString)>,
+    /// By how much a daemon of evensong without namespaces raises its nice value.
+    nice: usize,
 }
 
 impl Side {
@@ -36,7 +38,7 @@ impl Side {
             "totem {{\n  version: 2\n}}\nsystem {{\n  sched_rr: {}\n}}\nevensong {{\n  single_node: yes\n}}\n",
             if realtime { "yes" } else { "no" }
         );
-        Ok(Side { name, program, libraries: Some(usr.join("lib")), config, environment: Vec::new() })
+        Ok(Side { name, program, libraries: Some(usr.join("lib")), config, environment: Vec::new(), nice: 0 })
     }
 
     /// Corosync, or the reason why it cannot run here. Without namespaces it runs as one node on the loopback address.
@@ -54,11 +56,23 @@ impl Side {
              nodelist {{\n  node {{\n    name: bench\n    nodeid: 1\n    ring0_addr: 127.0.0.1\n  }}\n}}\n",
             if realtime { "yes" } else { "no" }
         );
-        Ok(Side { name: "corosync", program: COROSYNC.into(), libraries: None, config, environment: Vec::new() })
+        Ok(Side {
+            name: "corosync",
+            program: COROSYNC.into(),
+            libraries: None,
+            config,
+            environment: Vec::new(),
+            nice: 0,
+        })
+    }
+
+    /// The same side, with a daemon whose nice value is higher by `nice`.
+    pub fn niced(self, nice: usize) -> Side {
+        Side { nice, ..self }
     }
 
     /// A program with this side's libraries.
-    fn client(&self, path: &Path) -> Program {
+    pub fn client(&self, path: &Path) -> Program {
         let program =
             self.environment.iter().fold(Program::new(path), |program, (name, value)| program.env(name, value));
         match &self.libraries {
@@ -85,6 +99,7 @@ impl Side {
         let process = if self.libraries.is_some() {
             let setup = Setup::default().executable(self.program.clone()).config(&self.config);
             let setup = self.environment.iter().fold(setup, |setup, (name, value)| setup.env(name, value));
+            let setup = if self.nice == 0 { setup } else { setup.under(&["nice", "-n", &self.nice.to_string()]) };
             Process::Evensong(setup.prepare())
         } else {
             Process::Corosync(CorosyncDaemon::prepare(&self.config))

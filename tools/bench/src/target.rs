@@ -8,6 +8,7 @@ use evensong_lab::{Program, Running};
 use serde_json::Value;
 
 use crate::client;
+use crate::sandbox::Sandbox;
 use crate::session::Session;
 use crate::side::{Daemon, Side};
 
@@ -40,11 +41,13 @@ impl Build {
     }
 }
 
-/// Where the daemons run. Both variants are on this machine.
+/// Where the daemons run. All variants are on this machine.
 enum Host {
     Lab(Box<Lab>),
     /// One node without namespaces, which needs no privileges.
     Local(Box<Daemon>),
+    /// Several nodes on loopback addresses, which need no privileges either.
+    Sandbox(Box<Sandbox>),
 }
 
 /// The daemons of one build. Dropping it stops them.
@@ -78,15 +81,11 @@ impl<'a> Target<'a> {
             targets.push(target);
         }
         for target in &targets {
-            let pid = match &target.host {
-                Host::Lab(lab) => {
-                    lab.nodes().iter().for_each(|node| node.ready());
-                    lab.wait_for_ring(&Vec::from_iter(1..=nodes));
-                    lab.node(1).pid()
-                }
-                Host::Local(daemon) => daemon.pid(),
-            };
-            session.record_daemon(target.side, pid)?;
+            if let Some(lab) = target.lab() {
+                lab.nodes().iter().for_each(|node| node.ready());
+                lab.wait_for_ring(&Vec::from_iter(1..=nodes));
+            }
+            session.record_daemon(target.side, target.pid()?)?;
         }
         Ok(targets)
     }
@@ -96,6 +95,24 @@ impl<'a> Target<'a> {
         let daemon = Box::new(side.start());
         session.record_daemon(side, daemon.pid())?;
         Ok(Target { build: Build::Evensong, session, side, host: Host::Local(daemon) })
+    }
+
+    /// Forms an encrypted ring of evensong without namespaces. Each setting has the form `KEY=VALUE`.
+    pub fn sandbox(session: &'a Session, nodes: usize, settings: &[String]) -> Result<Self, String> {
+        let side = &session.ours;
+        let usr = side.usr().ok_or("a sandbox needs an installation of evensong")?;
+        let sandbox =
+            Sandbox::start(usr, session.programs.with_file_name("sandbox"), nodes, settings, &session.interrupt)?;
+        Ok(Target { build: Build::Evensong, session, side, host: Host::Sandbox(Box::new(sandbox)) })
+    }
+
+    /// The process id of the daemon of node 1.
+    pub fn pid(&self) -> Result<u32, String> {
+        match &self.host {
+            Host::Lab(lab) => Ok(lab.node(1).pid()),
+            Host::Local(daemon) => Ok(daemon.pid()),
+            Host::Sandbox(sandbox) => sandbox.pid(1),
+        }
     }
 
     /// Starts the daemons of a configured lab, and does not wait for them.
@@ -113,7 +130,7 @@ impl<'a> Target<'a> {
     pub fn lab(&self) -> Option<&Lab> {
         match &self.host {
             Host::Lab(lab) => Some(lab),
-            Host::Local(_) => None,
+            Host::Local(_) | Host::Sandbox(_) => None,
         }
     }
 
@@ -125,13 +142,16 @@ impl<'a> Target<'a> {
         match &self.host {
             Host::Lab(lab) => lab.node(node).client(&path).args(words),
             Host::Local(daemon) => daemon.client(&path).args(words),
+            Host::Sandbox(sandbox) => {
+                self.side.client(&path).env("EVENSONG_RUN_DIR", sandbox.run_dir(node)).args(words)
+            }
         }
     }
 
     /// Runs a program that measures for `seconds` on node 1. Prints its text lines and returns its JSON lines.
     pub fn run(&self, label: &str, line: &str, seconds: f64) -> Result<Vec<Value>, String> {
         let limit = Duration::from_secs_f64(seconds * 2.0 + GRACE_SECONDS);
-        let show = |line: &str| self.session.screen.line(&format!("{label:<8} {line}"));
+        let show = |line: &str| self.session.screen.detail(&format!("{label:<8} {line}"));
         client::run(self.client(1, line), limit, &self.session.interrupt, show).map_err(|why| format!("{line}: {why}"))
     }
 

@@ -14,7 +14,7 @@ pub const SWEEP: [usize; 10] = [1, 1001, 2001, 3001, 5001, 7001, 12_001, 20_001,
 const WORK_MS: f64 = 0.5;
 
 /// Options that replace a parameter in all selected cases.
-#[derive(clap::Args, Clone, Copy)]
+#[derive(clap::Args, Clone, Copy, Default)]
 pub struct Variation {
     /// In everyday, use this one-way delay in the selected cases
     #[arg(long, value_name = "MS", value_parser = parse_ms, conflicts_with_all = ["publish", "update"])]
