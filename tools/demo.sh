@@ -2,8 +2,8 @@
 # demo.sh - the script of make demo. It runs as a client of node 1 in a sandbox, with the build tree first in PATH.
 set -eu
 
-echo "== Three encrypted nodes on this host. Evensong's own evsbench sends ordered messages from node 1, as fast as it can"
-echo '   and without the limit of ten outstanding messages that the evsbench of openais has:'
+echo "== Three encrypted nodes on this host. Evensong's own evsbench sends ordered messages from node 1,"
+echo '   without the limit of ten outstanding messages that the evsbench of openais has:'
 evsbench -t "${DEMO_SECONDS:-1}" -s 1,101,1001,4001,10001,20001,40001
 echo
 echo '== Node 3 crashes:'

@@ -69,7 +69,8 @@ skip=(--skip a_container_that_refuses_the_call --skip checking_the_local_address
 	--skip a_default_file_that_cannot_be_examined --skip a_failed_listing_of_the_interfaces
 	--skip a_failed_lookup_is_not_an_unknown_user --skip a_lookup_that_gets_no_thread)
 # qemu-user rejects the socket options IPV6_DONTFRAG and IP_MULTICAST_IF.
-skip+=(--skip ipv6_works_the_same --skip multicast_reaches_the_group --skip status_frames_reach_non_members_by_multicast)
+skip+=(--skip ipv6_works_the_same --skip multicast_reaches_the_group)
+skip+=(--skip status_frames_reach_non_members_by_multicast)
 # qemu-user reports success for MADV_DONTDUMP, but does not pass it to the kernel.
 skip+=(--skip a_secret_is_left_out_of_core_dumps)
 if [ "$arch" = s390x ]; then

@@ -96,7 +96,8 @@ struct Cli {
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
     /// Answer four questions from developers' mailing lists instead, without root and in two minutes
-    #[arg(long, conflicts_with_all = ["vs", "require_vs", "only", "case", "bulk", "Variation", "baseline", "quick", "full", "update", "sched"])]
+    #[arg(long, conflicts_with_all = ["vs", "require_vs", "baseline", "sched", "quick", "full", "update"])]
+    #[arg(conflicts_with_all = ["only", "case", "bulk", "Variation"])]
     experiments: bool,
     /// Keep the other sections of the report in the output directory
     #[arg(long)]

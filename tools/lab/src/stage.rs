@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The Makefile sets this variable to 1, because its targets run `make stage` first. The whole run then uses that build,
-/// whatever its profile, even if a file is edited meanwhile.
+/// The Makefile sets this variable to 1, because its targets run `make stage` first. The whole run then uses that
+/// build, whatever its profile, even if a file is edited meanwhile.
 pub const STAGED: &str = "EVENSONG_STAGED";
 
 /// The source tree.

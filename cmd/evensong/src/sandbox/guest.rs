@@ -46,8 +46,8 @@ impl Guest {
         Ok(Guest { child, signals, witness: start_witness().ok(), earlier, was_interrupted: false, exited_at: None })
     }
 
-    /// Returns the command's exit status, as a shell reports it, once it has ended. It never blocks. `helpers` are the sandbox's other
-    /// child processes.
+    /// Returns the command's exit status, as a shell reports it, once it has ended. It never blocks. `helpers` are the
+    /// sandbox's other child processes.
     pub fn poll(&mut self, helpers: &[u32]) -> Option<u8> {
         let status: Option<ExitStatus> = self.child.try_wait().ok().flatten();
         if self.signals.take_interrupt() {

@@ -66,8 +66,8 @@ impl FromStr for Setting {
     }
 }
 
-/// The text of a configuration file, except for its nodelist. `own` has the keys that differ between nodes or sandboxes.
-/// The user's settings take precedence, and the last one for a key counts.
+/// The text of a configuration file, except for its nodelist. `own` has the keys that differ between nodes or
+/// sandboxes. The user's settings take precedence, and the last one for a key counts.
 pub fn text(own: &[(&str, String)], settings: &[Setting]) -> String {
     let mut root = Section::default();
     let sets_timers = settings.iter().any(|setting| TIMERS.contains(&setting.key.as_str()));
