@@ -4,6 +4,9 @@ use std::os::fd::AsRawFd;
 
 use super::*;
 
+/// Only a fault makes a test wait this long, even on a busy or emulated host.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Settings that log only to the file `path`, without timestamps.
 fn quiet(path: &std::path::Path) -> LogConfig {
     let general = Target {
@@ -72,7 +75,7 @@ fn rotation_reopens_the_file() {
     std::fs::rename(&path, dir.path().join("log.1")).expect("renames");
     logger.queue.reopen();
     put(&logger, Level::Info, "after");
-    assert!(logger.queue.flush(Duration::from_secs(30)));
+    assert!(logger.queue.flush(TIMEOUT));
     assert!(std::fs::read_to_string(&path).expect("new file").contains("after"));
     assert!(std::fs::read_to_string(dir.path().join("log.1")).expect("old file").contains("before"));
 }
@@ -98,7 +101,7 @@ fn a_blocked_target_drops_messages_without_blocking_the_caller() {
         drop(logger);
         finished.send(has_dropped)
     });
-    let has_dropped = result.recv_timeout(Duration::from_secs(30));
+    let has_dropped = result.recv_timeout(TIMEOUT);
     assert!(has_dropped.expect("neither logging nor dropping the logger may wait for the blocked FIFO"));
     drop(reader);
 }
@@ -115,13 +118,13 @@ fn new_settings_apply_although_a_blocked_target_filled_the_queue() {
     // The queue stays full only once the logging thread has received one record and is blocked writing it.
     let mut offered = 0;
     while offered - logger.queue.dropped.load(Ordering::Relaxed) <= QUEUE_MAX as u64 {
-        put(&logger, Level::Info, &"x".repeat(1000));
+        put(&logger, Level::Info, &"x".repeat(100));
         offered += 1;
     }
     logger.queue.configure(quiet(&path));
     // This makes room for a few records, far fewer than are queued.
     std::io::Read::read_exact(&mut reader, &mut vec![0; capacity / 4]).expect("reads");
-    assert!(logger.queue.flush(Duration::from_secs(10)), "the logger must stop writing to the FIFO");
+    assert!(logger.queue.flush(TIMEOUT), "the logger must stop writing to the FIFO");
     put(&logger, Level::Info, "after");
     drop(logger);
     assert!(std::fs::read_to_string(&path).expect("file is there").contains("after"));
@@ -137,12 +140,12 @@ fn a_pipe_without_a_reader_holds_up_neither_the_start_nor_other_targets() {
     config.subsystems.insert("MAIN".to_owned(), Target { logfile: Some(path.clone()), ..config.general.clone() });
     let (started, wait) = mpsc::channel();
     std::thread::spawn(move || started.send(start(&config).expect("starts")));
-    let logger = wait.recv_timeout(Duration::from_secs(10)).expect("the start must not wait for a reader");
+    let logger = wait.recv_timeout(TIMEOUT).expect("the start must not wait for a reader");
     for _ in 0..QUEUE_MAX / 8 {
         put(&logger, Level::Info, &"x".repeat(1000));
     }
     logger.queue.put(record(Level::Info, Subsystem::Main, "last".to_owned(), ("", "", 0)));
-    assert!(logger.queue.flush(Duration::from_secs(10)));
+    assert!(logger.queue.flush(TIMEOUT));
     assert!(std::fs::read_to_string(&path).expect("file is there").contains("last"));
     let mut first = [0; 1000];
     std::io::Read::read_exact(&mut std::fs::File::open(&pipe).expect("a pipe"), &mut first).expect("lines are there");

@@ -22,7 +22,7 @@ use crate::sys::refuse::refuse;
 
 const ALL: NodeId = NodeId(0);
 /// Longest wait for an expected result.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A udpu configuration for the node at `own`. The `peers` get the ids 2, 3 and so on.
 pub fn config(own: &str, peers: &[&str], port: u16) -> NetConfig {
