@@ -8,8 +8,12 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
 
 use c_tests::compile::{self, compile, Against};
+use c_tests::corosync::skip_without_corosync;
 use c_tests::expected::{self, Kind};
 use c_tests::{CorosyncDaemon, Daemon, Finished};
+
+/// corosync keeps 3 MiB in `/dev/shm` for each connection, and one program opens 40. A container has 64 MB by default.
+const SHARED_MEMORY: u64 = 256 << 20;
 
 fn program(name: &str, against: Against) -> PathBuf {
     compile(&compile::source(&format!("{}/{name}.c", Kind::Both.directory())), against)
@@ -31,6 +35,10 @@ fn check_on_corosync(name: &str, corosync: &mut CorosyncDaemon) {
 
 #[test]
 fn every_program_sees_the_same_on_both() {
+    let shm = nix::sys::statvfs::statvfs("/dev/shm").expect("/dev/shm is mounted");
+    if shm.blocks_available() * shm.fragment_size() < SHARED_MEMORY {
+        return skip_without_corosync("corosync needs 256 MiB of free space in /dev/shm for these programs");
+    }
     let Some(mut corosync) = CorosyncDaemon::start() else { return };
     let mut observe = |name: &str| {
         // Compile it first, so that the two threads do not both do so.
