@@ -141,13 +141,15 @@ impl Queue {
 pub struct Logger {
     queue: Queue,
     thread: Option<JoinHandle<()>>,
+    /// `FLUSH_MAX`, except in tests.
+    flush_max: Duration,
 }
 
 impl Drop for Logger {
     fn drop(&mut self) {
         // A blocked target must not prevent the daemon from exiting, so the thread is joined only if the flush
         // succeeded.
-        if self.queue.flush(FLUSH_MAX) && self.queue.put_by(Message::Stop, Instant::now() + FLUSH_MAX) {
+        if self.queue.flush(self.flush_max) && self.queue.put_by(Message::Stop, Instant::now() + self.flush_max) {
             if let Some(thread) = self.thread.take() {
                 // A panic there has been reported by the panic hook.
                 let _ = thread.join();
@@ -201,7 +203,7 @@ fn start(config: &LogConfig) -> Result<Logger, StartError> {
         }
         queue.put(record(Level::Error, Subsystem::Main, message, (module_path!(), file!(), line!())));
     }
-    Ok(Logger { queue, thread: Some(thread) })
+    Ok(Logger { queue, thread: Some(thread), flush_max: FLUSH_MAX })
 }
 
 /// The main loop of the logging thread.

@@ -19,6 +19,13 @@ fn quiet(path: &std::path::Path) -> LogConfig {
     LogConfig { timestamp: Timestamp::Off, general, ..LogConfig::default() }
 }
 
+/// Starts a logger that waits for its thread when it is dropped, however slow the host is.
+fn start(config: &LogConfig) -> Result<Logger, StartError> {
+    let mut logger = super::start(config)?;
+    logger.flush_max = TIMEOUT;
+    Ok(logger)
+}
+
 fn put(logger: &Logger, level: Level, text: &str) {
     logger.queue.put(record(level, Subsystem::Cpg, text.to_owned(), ("m", "f", 1)));
 }
@@ -71,7 +78,7 @@ fn rotation_reopens_the_file() {
     let path = dir.path().join("log");
     let logger = start(&quiet(&path)).expect("starts");
     put(&logger, Level::Info, "before");
-    assert!(logger.queue.flush(Duration::from_secs(5)));
+    assert!(logger.queue.flush(TIMEOUT));
     std::fs::rename(&path, dir.path().join("log.1")).expect("renames");
     logger.queue.reopen();
     put(&logger, Level::Info, "after");
@@ -87,7 +94,7 @@ fn a_blocked_target_drops_messages_without_blocking_the_caller() {
     let path = dir.path().join("fifo");
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).expect("makes a FIFO");
     let reader = std::fs::OpenOptions::new().read(true).write(true).open(&path).expect("opens");
-    let logger = start(&quiet(&path)).expect("starts");
+    let logger = super::start(&quiet(&path)).expect("starts");
     let (finished, result) = mpsc::channel();
     std::thread::spawn(move || {
         let long = "x".repeat(1000);

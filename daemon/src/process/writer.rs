@@ -30,7 +30,7 @@ pub struct Writer {
     runs: bool,
     /// The ring sequence number that frames wait for, and until when.
     awaited: Option<(u64, Instant)>,
-    /// [`WAIT_MAX`], except in tests.
+    /// `WAIT_MAX`, except in tests.
     wait_max: Duration,
 }
 
