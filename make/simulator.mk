@@ -9,11 +9,12 @@ ONE_IN ?= 1
 seeds = $$((($(1) + $(ONE_IN) - 1) / $(ONE_IN)))
 SIM = $(CARGO) run -q --profile plain -p evensong-sim --
 # The searches of the membership contract, each with its number of seeds.
-SEARCHES = faults:1000 slow:200 longer:200 operator:200 network:200
+SEARCHES = faults:3000 together:1000 slow:200 longer:200 operator:200 network:200
 # The seeds of each scenario file. `make test` plays seed 0.
 SCENARIO_SEEDS = 20
-# libknet has fixed times of its own, so corosync does not pass the search with longer timeouts.
-SELF_CHECKS = $(filter-out longer:%,$(SEARCHES))
+# The searches that validate the comparison on corosync. libknet has fixed times of its own, so corosync does not pass
+# the search with longer timeouts.
+SELF_CHECKS = faults:1000 slow:200 operator:200 network:200
 LOAD_PROFILES = congestion readers reader-faults
 
 .PHONY: sim sim-check sim-contract sim-failover sim-relay sim-large sim-hashes mutations quorum-search

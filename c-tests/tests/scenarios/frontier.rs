@@ -1,5 +1,5 @@
 //! Measures the frontier (docs/internals/CONTRACT.md) of both daemons. `EVENSONG_FRONTIER` selects the rows whose names
-//! contain it.
+//! contain it. The frontier lies outside the fault model, so only a crash of evensong fails these tests.
 //!
 //! Each run is saved in `target/frontier` under a hash of the daemon and the scenario. An interrupted measurement thus
 //! continues, and a change to evensong repeats no run of corosync.
@@ -74,6 +74,7 @@ fn outcome(ladder: Ladder, scenario: &Scenario, (engine, daemon): (Engine, u64),
         let history = scenario::play_idle(scenario, engine, run);
         let Outcome { stays, returns } = ladder.outcome(scenario, &history);
         let broken = history.broken.as_deref().unwrap_or_default();
+        assert!(broken.is_empty() || engine == Engine::Corosync, "{broken}\n{scenario}");
         if !broken.is_empty() {
             c_tests::note(&format!("{engine} has crashed, and so fails this run: {}", file.display()));
         }
@@ -88,7 +89,7 @@ fn outcome(ladder: Ladder, scenario: &Scenario, (engine, daemon): (Engine, u64),
 
 #[test]
 #[ignore = "takes hours: make lab-frontier"]
-fn evensong_tolerates_what_corosync_does() {
+fn evensong_tolerates_each_disturbance_without_a_crash() {
     if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
         return;
     }
@@ -98,25 +99,22 @@ fn evensong_tolerates_what_corosync_does() {
         |ladder: Ladder| (ladder, ladder.climb(|scenario, engine, run| outcome(ladder, scenario, daemon(engine), run)));
 
     println!("\n| disturbance | the node | evensong | corosync | better in three runs |\n|---|---|---|---|---|");
-    let mut worse = 0;
     in_order(ladders.len(), ladders.into_iter(), climb, |(ladder, frontiers)| {
         for (criterion, Frontier { evensong, corosync, better }) in ["stays", "returns"].into_iter().zip(frontiers) {
-            worse += usize::from(better == Some(Engine::Corosync));
             let better = better.map(|engine| engine.to_string()).unwrap_or_default();
             println!("| {ladder} | {criterion} | {evensong} | {corosync} | {better} |");
         }
         ControlFlow::Continue(())
     });
-    assert!(worse == 0, "corosync tolerates more in {worse} rows; target/frontier has each run as a scenario file");
 }
 
 #[test]
 #[ignore = "takes eight minutes: make lab-narrow"]
-fn a_node_stays_behind_a_narrow_path_as_often_as_on_corosync() {
+fn a_node_stays_or_leaves_behind_a_narrow_path_without_a_crash() {
     if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
         return;
     }
-    let (daemons, mut worse) = (daemons(), Vec::new());
+    let daemons = daemons();
     println!("\n| limit | evensong | corosync |\n|---|---|---|");
     for path in selected(NarrowPath::all()) {
         let (runs, mut stays) = ((0..NarrowPath::RUNS).flat_map(|run| [(0, run), (1, run)]), [0; 2]);
@@ -127,9 +125,5 @@ fn a_node_stays_behind_a_narrow_path_as_often_as_on_corosync() {
         });
         let [evensong, corosync] = stays;
         println!("| {path} | {evensong} | {corosync} |");
-        if NarrowPath::favours_corosync(evensong, corosync) && !path.is_excepted() {
-            worse.push(path.to_string());
-        }
     }
-    assert!(worse.is_empty(), "corosync keeps the node more often at {worse:?}; target/frontier has each run");
 }

@@ -6,13 +6,15 @@
 
 mod frontier;
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use c_tests::lab::{self, Lab};
 use c_tests::{dice, note, scenario};
 use evensong_contract::parallel::in_order;
-use evensong_contract::{judge_alone, parse, summary, Engine, Repeats, Scenario, Search, Violation};
+use evensong_contract::{judge_alone, measure, parse, summary, Engine, Repeats, Scenario, Search, Violation};
 
 /// How many scenarios run at once. The clusters are nearly idle, so the number can be high.
 const PARALLEL: usize = 12;
@@ -117,7 +119,18 @@ fn files_on_corosync() {
 #[test]
 #[ignore = "takes a quarter of an hour: make lab-compare"]
 fn random_schedules_beside_corosync() {
-    assert_all_pass(schedules(""), |case| case.check(Engine::Evensong));
+    assert_all_pass(schedules(""), |case| {
+        // The contract's checks and the measurement share their runs.
+        let runs = RefCell::new(BTreeMap::new());
+        let play = |scenario: &Scenario, engine: Engine, run: u32| {
+            let key = (scenario.to_string(), engine.to_string(), run);
+            runs.borrow_mut().entry(key).or_insert_with(|| case.play(scenario, engine, run)).clone()
+        };
+        for worse in measure(&case.scenario, Repeats::LAB, |engine, run| play(&case.scenario, engine, run)) {
+            note(&format!("{} {} is worse than corosync: {}", case.suite, case.number, worse.text));
+        }
+        case.search.judge(&case.scenario, Engine::Evensong, Repeats::LAB, play)
+    });
 }
 
 #[test]

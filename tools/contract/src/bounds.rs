@@ -7,6 +7,13 @@ use std::time::Duration;
 pub(crate) const CHANGE: Duration = Duration::from_secs(2);
 /// What the contract means by "at once" and "at the same time".
 pub const AT_ONCE: Duration = Duration::from_millis(500);
+/// Cuts that happen within this time of each other count as one split.
+pub(crate) const ONE_SPLIT: Duration = Duration::from_millis(100);
+/// No gap beside a node with heavy loss may be longer. With this one, Proxmox HA still renews its lock in time.
+const GAP_UNDER_HEAVY_LOSS: Duration = Duration::from_secs(35);
+/// The longest silences that never remove a node, by the timeout, in milliseconds (`docs/reference/LIMITS.md`). Beyond
+/// the last timeout, the silence grows by 0.99 of the difference.
+const SILENCES: [(u32, u32); 6] = [(0, 0), (500, 270), (1000, 650), (2000, 1500), (5000, 3950), (4_005_000, 3_963_950)];
 /// Each bound grows by this many rotations of the token.
 const ROTATIONS: u32 = 20;
 
@@ -51,15 +58,27 @@ impl Bounds {
         }
     }
 
-    /// A single fault that is shorter than this removes no node. It is the timeout less the time for a membership
-    /// change, and at least the half that the manual promises for a short timeout.
+    /// The same beside a node with heavy loss, which is outside the model. If the operator's timeout leaves no room
+    /// for that limit, a token that gets through at the last moment may add a second timeout.
+    pub fn gap_under_heavy_loss(self) -> Duration {
+        let usual = self.gap(Cause::Silence);
+        match self.failure + CHANGE < GAP_UNDER_HEAVY_LOSS {
+            true => self.grown(GAP_UNDER_HEAVY_LOSS),
+            false => usual + self.failure,
+        }
+    }
+
+    /// A single fault that is no longer than this removes no node. A distant member gets two round trips less.
     pub fn survived(self, cause: Cause) -> Duration {
         let timeout = match cause {
             Cause::Crash => Duration::ZERO,
             Cause::Hang => self.stall_limit,
             Cause::Silence => self.failure,
         };
-        timeout.saturating_sub(CHANGE).max(timeout / 2)
+        let ms = |ms: u32| Duration::from_millis(ms.into());
+        let next = SILENCES.partition_point(|(known, _)| ms(*known) <= timeout).min(SILENCES.len() - 1);
+        let ((from, least), (to, most)) = (SILENCES[next - 1], SILENCES[next]);
+        (ms(least) + (timeout - ms(from)) * (most - least) / (to - from)).saturating_sub(2 * self.rotation)
     }
 
     /// The time within which a node that has contact again must be back.
@@ -76,6 +95,12 @@ impl Bounds {
     /// it has ended.
     pub fn expiry(self) -> Duration {
         self.failure + self.at_once()
+    }
+
+    /// By how much a pause of this `length` may delay the loss of quorum further, if the node then reaches no peer that
+    /// has gone on. The other machines may have paused too.
+    pub fn extension(self, length: Duration) -> Duration {
+        self.failure / 3 * u32::from(length >= self.failure / 2)
     }
 
     /// The time after a pause within which a node must report that it has lost quorum. If its clock has stood still,

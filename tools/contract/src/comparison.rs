@@ -1,4 +1,5 @@
-//! Checks that evensong is never worse than corosync in the same scenario.
+//! Finds the measures in which evensong is worse than corosync in the same scenario. That fails a classic or mixed ring,
+//! and a scenario that guards a gain. For other scenarios it is a measurement.
 //!
 //! Timers and random loss make one run differ from the next, also on corosync. A measure therefore counts as worse only
 //! if it is worse in each of several runs of evensong than in each of several runs of corosync. Most comparisons end
@@ -8,9 +9,9 @@ use std::time::Duration;
 
 use crate::bounds::AT_ONCE;
 use crate::conditions::Faults;
-use crate::exceptions::{either_end, kept_without_service};
+use crate::exceptions::either_end;
 use crate::history::History;
-use crate::measures::{round, Measure, Subject};
+use crate::measures::{round, Subject};
 use crate::run::Run;
 use crate::scenario::{Scenario, Step};
 use crate::verdict::{Property, Violation};
@@ -81,12 +82,10 @@ fn retain_worse(suspects: &mut Vec<Suspect>, scenario: &Scenario, histories: [&H
     suspects.retain_mut(|suspect| {
         // Both sides of a split must change together, whichever rings they had.
         let runs = if suspect.subject == Subject::Overlap { &whole } else { &comparable };
-        let measure = |subject: Subject| runs.each_ref().map(|run| subject.measure(run));
-        let is_worse = |[evensong, reference]: [Measure; 2]| evensong.value - evensong.allowance > reference.value;
-        let [evensong, reference] = measure(suspect.subject);
+        let [evensong, reference] = runs.each_ref().map(|run| suspect.subject.measure(run));
         suspect.evensong = suspect.evensong.min(evensong.value);
         suspect.reference = suspect.reference.max(reference.value);
-        is_worse([evensong, reference]) && is_worse(measure(suspect.subject.without(kept_without_service(&runs[1]))))
+        evensong.value - evensong.allowance > reference.value
     });
 }
 

@@ -82,6 +82,18 @@ impl Conditions {
         &self.states[self.index(time)]
     }
 
+    /// The state before the steps of this time.
+    pub(crate) fn before(&self, time: Duration) -> &State {
+        &self.during(time..time)[0]
+    }
+
+    /// The states that last for some part of the period `time`, each with that part.
+    pub(crate) fn lasting(&self, time: Range<Duration>) -> Vec<(Range<Duration>, &State)> {
+        let ends = self.states.iter().skip(1).map(|state| state.since()).chain([self.end]);
+        let spans = self.states.iter().zip(ends).map(|(it, end)| (it.since().max(time.start)..end.min(time.end), it));
+        spans.filter(|(span, _)| !span.is_empty()).collect()
+    }
+
     fn index(&self, time: Duration) -> usize {
         self.states.partition_point(|state| state.since() <= time) - 1
     }
@@ -95,12 +107,9 @@ impl Conditions {
 
     /// The contiguous parts of the period `time` in which the state satisfies `holds`.
     pub(crate) fn spans(&self, time: Range<Duration>, holds: impl Fn(&State) -> bool) -> Vec<Range<Duration>> {
-        let ends = self.states.iter().skip(1).map(|state| state.since()).chain([self.end]);
         let mut spans: Vec<Range<Duration>> = Vec::new();
-        for (state, end) in self.states.iter().zip(ends) {
-            let span = state.since().max(time.start)..end.min(time.end);
+        for (span, _) in self.lasting(time).into_iter().filter(|(_, state)| holds(state)) {
             match spans.last_mut() {
-                _ if span.is_empty() || !holds(state) => {}
                 Some(last) if last.end == span.start => last.end = span.end,
                 _ => spans.push(span),
             }

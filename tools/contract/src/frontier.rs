@@ -91,12 +91,6 @@ impl NarrowPath {
         }))
     }
 
-    /// An exception to the contract: corosync may do better below 8 packets/s. An idle ring would have to pass its
-    /// token as rarely as corosync. But a lease can be two holds old, so it would then survive 0.7 s less of an outage.
-    pub fn is_excepted(&self) -> bool {
-        self.0.axis == Axis::PacketRate && self.0.rungs[0] < 8
-    }
-
     /// A ladder whose rungs all have this limit.
     pub fn ladder(&self) -> Ladder {
         self.0
@@ -106,14 +100,6 @@ impl NarrowPath {
     pub fn scenario(&self) -> Scenario {
         let end = self.0.cut().start;
         Scenario::new(self.0.cluster, self.0.disturbance(0, Duration::ZERO..end), end)
-    }
-
-    /// Whether corosync has kept the node in so many more runs that chance explains it in less than 1 % of cases. This
-    /// is the one-sided z-test for two proportions.
-    pub fn favours_corosync(evensong: u32, corosync: u32) -> bool {
-        let runs = f64::from(2 * NarrowPath::RUNS);
-        let share = f64::from(evensong + corosync) / runs;
-        f64::from(corosync) - f64::from(evensong) > 2.33 * (runs * share * (1.0 - share)).sqrt()
     }
 }
 

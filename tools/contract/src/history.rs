@@ -1,6 +1,7 @@
 //! The history of a run: the quorum notifications, deliveries and departures that the client on each node recorded.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use crate::nodes::Nodes;
@@ -44,6 +45,9 @@ pub struct History {
     /// A description of the failure, if a daemon crashed or another checker found a broken invariant. The records are
     /// incomplete then.
     pub broken: Option<String>,
+    /// A description of the rings, if the running nodes did not form one after all faults had ended. Only the simulator
+    /// goes on after the end of the scenario to see that.
+    pub apart: Option<String>,
 }
 
 impl History {
@@ -56,6 +60,14 @@ impl History {
             record.departures.retain(|(at, _)| *at <= end);
         }
         history
+    }
+
+    /// The parts of `period` between two messages that `receiver` got from `sender`.
+    pub(crate) fn gaps(&self, sender: usize, receiver: usize, period: &Range<Duration>) -> Vec<Range<Duration>> {
+        let deliveries = self.records[receiver - 1].deliveries.iter();
+        let arrivals = deliveries.filter(|(at, from)| *from == sender && period.contains(at)).map(|(at, _)| *at);
+        let times = Vec::from_iter([period.start].into_iter().chain(arrivals).chain([period.end]));
+        times.windows(2).map(|pair| pair[0]..pair[1]).collect()
     }
 
     /// The time, the witness and the node of the first departure.

@@ -3,8 +3,8 @@
 //!
 //! A [`Scenario`] is a cluster and a list of timed faults. The simulator or the lab (real daemons in network
 //! namespaces) plays it, and returns a [`History`] of what a client on each node saw: rings, quorum and deliveries.
-//! [`judge`] checks that history against the six properties of the contract, and against the histories of corosync in
-//! the same scenario.
+//! [`judge`] checks that history. Most properties hold only if the scenario is inside the fault model, which [`place`]
+//! decides.
 //!
 //! This crate does not depend on the core, so that the checks cannot take their limits from the implementation.
 //! `docs/internals/CONTRACT.md` describes the contract, and `docs/reference/SCENARIOS.md` the format of scenario files.
@@ -27,7 +27,9 @@ pub mod exceptions;
 mod expectation;
 pub mod frontier;
 mod history;
+mod incident;
 mod measures;
+mod model;
 mod nodes;
 pub mod parallel;
 mod parse;
@@ -46,11 +48,14 @@ pub use bounds::{Bounds, Cause};
 pub use cluster::{Cluster, Quorum, Transport};
 pub use comparison::Repeats;
 pub use history::{History, Record, View, PROBE_INTERVAL};
+pub use incident::{Group, Incident};
 pub use measures::summary;
+pub use model::{place, Outside, MOST_LOSS};
 pub use nodes::Nodes;
 pub use parse::{parse, scenario_files, ParseError};
+pub use properties::quorum::removed_while_quorate;
 pub use scenario::{Action, Edit, Limit, Paths, Scenario, Step};
 pub use search::Search;
 pub use state::{Health, Path, State};
-pub use verdict::{judge, judge_alone, judge_once, judge_reference, Engine, Property, Violation};
+pub use verdict::{judge, judge_alone, judge_reference, measure, Engine, Property, Violation};
 pub use wire::{Packet, Passage, Wire};

@@ -5,22 +5,20 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use crate::bounds::{Cause, AT_ONCE};
-use crate::exceptions::{
-    disagreement, either_end, fault_count, follows_a_quick_return, is_removed_again, keeps_a_flapping_node,
-    promises_end, repairs_behind_a_limit, resume_grace_end, return_beside_a_limit, stalls_before_the_timeout,
-    step_down_time, waits_for_a_place, yields_to_a_silent_node,
-};
+use crate::exceptions::{either_end, is_removed_again, promises_end, resume_grace_end};
 use crate::history::{History, View, PROBE_INTERVAL};
 use crate::nodes::Nodes;
 use crate::properties::budget::has_used_up_budget;
-use crate::properties::loss::is_due_to_short_timeout;
 use crate::properties::quorum;
 use crate::run::{length, Period, Run};
 use crate::scenario::Scenario;
+use crate::state::{Health, State};
 use crate::verdict::Property;
 
 /// The shortest run in which the service is compared.
 pub const SERVICE_TIME: Duration = Duration::from_secs(300);
+/// The time that a cut-off node gets to give up quorum.
+const STEP_DOWN: Duration = Duration::from_millis(250);
 
 /// A quantity that is compared. A variant with `Nodes` concerns one node, or a set of nodes of which any could be the
 /// faulty one.
@@ -66,25 +64,9 @@ impl Subject {
         Subject::overlap(run).into_iter().chain([Subject::Gap]).chain(service).chain(of_nodes).collect()
     }
 
-    /// The quantities for which the contract has a bound of its own, and refers to corosync only above that.
-    pub fn bounded(run: &Run<'_>) -> Vec<Subject> {
-        let gap = (fault_count(run, &run.longest_gap()) > 1).then_some(Subject::Gap);
-        Subject::overlap(run).into_iter().chain(gap).collect()
-    }
-
     /// Returns `Subject::Overlap`, or `None` if the contract allows no overlap at all in this scenario.
-    fn overlap(run: &Run<'_>) -> Option<Subject> {
+    pub fn overlap(run: &Run<'_>) -> Option<Subject> {
         (!run.cluster.quorum.decides_the_winner() || run.cluster.is_classic()).then_some(Subject::Overlap)
-    }
-
-    /// The same quantity, not counting these nodes.
-    pub(crate) fn without(self, nodes: Nodes) -> Subject {
-        match self {
-            Subject::Removed(all) => Subject::Removed(all - nodes),
-            Subject::LostQuorum(all) => Subject::LostQuorum(all - nodes),
-            Subject::Out(all) => Subject::Out(all - nodes),
-            Subject::Overlap | Subject::Gap | Subject::Service => self,
-        }
     }
 
     pub fn measure(self, run: &Run<'_>) -> Measure {
@@ -133,14 +115,14 @@ fn overlap(run: &Run<'_>) -> Measure {
 
 fn gap(run: &Run<'_>) -> Measure {
     let (value, gap) = (length(&run.longest_stall()), run.longest_gap());
-    let (faults, bounds) = (fault_count(run, &gap), run.bounds(gap.end));
+    let bounds = run.bounds(gap.end);
     let bound = bounds.gap(if run.causes(&gap).has_hang { Cause::Hang } else { Cause::Silence });
-    if length(&gap) <= bound * faults + repairs_behind_a_limit(run, &gap) && !run.cluster.is_classic() {
+    if length(&gap) <= bound && !run.cluster.is_classic() {
         return Measure::of_time(value, value);
     }
     // `value` includes the stalls of a node that is being removed, and `gap` does not. The contract sets no limit for
     // those stalls, so the difference is allowed.
-    Measure::of_time(value, value - length(&gap) + bounds.at_once() + extra_timeout(run) * faults)
+    Measure::of_time(value, value - length(&gap) + bounds.at_once() + extra_timeout(run))
 }
 
 /// The stalls of the worst healthy node. The messages show the length of each only to within their interval.
@@ -149,12 +131,11 @@ fn service(run: &Run<'_>) -> Measure {
     let worst = |blamed: Nodes| (run.cluster.all() - blamed).iter().map(|node| run.stalls(node)).max_by_key(total);
     let explanations = run.conditions.faults(run.whole()).single().unwrap_or_default();
     let stalls = explanations.into_iter().filter_map(worst).min_by_key(total).unwrap_or_default();
-    let is_excused = |stall: &Period| keeps_a_flapping_node(run, stall) || follows_a_quick_return(run, stall);
-    let allowances = stalls.iter().map(|stall| match is_excused(stall) {
+    let allowances = stalls.iter().map(|stall| match keeps_a_flapping_node(run, stall) {
         true => length(stall),
         false => PROBE_INTERVAL + extra_timeout(run) + step_down_time(run, stall),
     });
-    Measure::of_time(total(&stalls), AT_ONCE + stalls_before_the_timeout(run, &stalls) + allowances.sum())
+    Measure::of_time(total(&stalls), AT_ONCE + allowances.sum())
 }
 
 /// By how much the failure timeout exceeds corosync's. An operator who sets it so high asks for longer waits.
@@ -190,12 +171,7 @@ fn is_left_frozen(run: &Run<'_>, node: usize) -> bool {
 }
 
 fn removed(run: &Run<'_>, node: usize) -> Measure {
-    let is_excused = |time: Duration| {
-        has_used_up_budget(run, node, time)
-            || is_due_to_short_timeout(run, node, time)
-            || yields_to_a_silent_node(run, node, time)
-            || disagreement(run, time).is_some_and(|it| it.removable.contains(node))
-    };
+    let is_excused = |time: Duration| has_used_up_budget(run, node, time) || is_due_to_short_timeout(run, node, time);
     let times = run.removals(node);
     // If a split leaves no side with quorum, nobody is fenced, but the engine has not kept the node either.
     let is_split_off = |view: &View| {
@@ -244,7 +220,6 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
             || has_used_up_budget(run, node, time)
             || waits_for_a_restart(run, node, time)
             || resumes_outside(run, node, time)
-            || disagreement(run, time).is_some_and(|it| it.affected.contains(node))
     })
 }
 
@@ -291,9 +266,7 @@ fn absence_allowance(run: &Run<'_>, node: usize, period: &Period) -> Duration {
         bounds.back()
     };
     let usual = wait + promises_end(run, ring, period.start).saturating_sub(period.start) + extra_timeout(run);
-    let usual = usual + waits_for_a_place(run, node, period) + return_beside_a_limit(run, node, period.start);
-    let disagreement = disagreement(run, period.start).filter(|it| it.affected.contains(node));
-    length(period).min(usual.max(disagreement.map_or(Duration::ZERO, |it| it.end - period.start)))
+    length(period).min(usual)
 }
 
 fn time_out(run: &Run<'_>, node: usize) -> Measure {
@@ -316,4 +289,44 @@ pub fn summary(scenario: &Scenario, history: &History) -> String {
         }
     }
     text
+}
+
+/// By how much the service may fall short of corosync's for a stall that ends with the failure timeout. A silent node
+/// keeps its quorum for as long as on corosync, and must lose it before the others go on. They are therefore later.
+///
+/// Scenario: `crossed-links`.
+fn step_down_time(run: &Run<'_>, stall: &Period) -> Duration {
+    STEP_DOWN * u32::from(length(stall) >= run.bounds(stall.end).failure)
+}
+
+/// Whether a stall is the price of keeping a node whose link flaps. It lasts no longer than one outage, which is too
+/// short to remove the node. corosync may lose that node, because its link takes seconds to come up, and then has no
+/// further stalls.
+///
+/// Scenario: `flapping-node-stays`.
+fn keeps_a_flapping_node(run: &Run<'_>, stall: &Period) -> bool {
+    let (bounds, outages) = (run.bounds(stall.end), outages(run, stall.clone()));
+    length(stall) < bounds.failure && outages.iter().any(|outage| length(stall) <= length(outage) + bounds.at_once())
+}
+
+/// The parts of `period` in which some pair of nodes has no path.
+fn outages(run: &Run<'_>, period: Period) -> Vec<Period> {
+    let is_cut = |state: &State| run.cluster.all().pairs().any(|(one, other)| state.loss_between(one, other) == 100);
+    run.conditions.spans(period, is_cut)
+}
+
+/// Whether the failure timeout is shorter than corosync's, and the node recently had a fault that lasted at least half
+/// of it. Such a fault justifies a removal, because the manual tells operators to set the timeout to twice the longest
+/// silence that a node is to survive.
+fn is_due_to_short_timeout(run: &Run<'_>, node: usize, time: Duration) -> bool {
+    let cluster = run.conditions.at(time).cluster();
+    let failure = cluster.failure();
+    let recently = time.saturating_sub(failure + run.bounds(time).gap(Cause::Silence))..time;
+    let faults = run.conditions.spans(recently.clone(), |state| state.is_impaired(node));
+    // After a power failure, the silence lasts until the new daemon has made contact.
+    let was_off = |fault: &Period| run.conditions.at(fault.start).health(node) == Health::Off;
+    let silence = |fault: &Period| length(fault) + run.bounds(time).at_once() * u32::from(was_off(fault));
+    failure < cluster.corosync_timeout()
+        && run.conditions.faults(recently).involve(node)
+        && faults.iter().any(|fault| silence(fault) >= failure / 2)
 }

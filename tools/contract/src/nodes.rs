@@ -3,20 +3,24 @@
 use std::fmt;
 use std::ops::{BitAnd, BitOr, Sub};
 
+/// Enough for the largest simulated ring.
+const WORDS: usize = 4;
+const BITS: usize = u64::BITS as usize;
+
 /// A set of nodes, which are numbered from 1. The arbiter of a quorum device has the number after the last node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Nodes(u32);
+pub struct Nodes([u64; WORDS]);
 
 impl Nodes {
     /// The empty set.
-    pub const NONE: Nodes = Nodes(0);
+    pub const NONE: Nodes = Nodes([0; WORDS]);
     /// The maximum number of nodes in a scenario. It must stay small, because some checks try every subset of them.
     pub const MAX: usize = 9;
 
     /// The set of one node.
     pub fn one(node: usize) -> Nodes {
-        assert!((1..=u32::BITS as usize).contains(&node), "there is no node {node}");
-        Nodes(1 << (node - 1))
+        assert!((1..=WORDS * BITS).contains(&node), "there is no node {node}");
+        Nodes(std::array::from_fn(|word| u64::from(word == (node - 1) / BITS) << ((node - 1) % BITS)))
     }
 
     /// The nodes from 1 to `last`.
@@ -26,7 +30,7 @@ impl Nodes {
 
     /// All subsets of the nodes from 1 to `last`, including the empty one.
     pub fn subsets(last: usize) -> impl Iterator<Item = Nodes> + Clone {
-        (0..=Nodes::up_to(last).0).map(Nodes)
+        (0..1 << last).map(|bits: u64| Nodes([bits, 0, 0, 0]))
     }
 
     /// Whether the set has this node.
@@ -41,7 +45,7 @@ impl Nodes {
 
     /// The number of nodes.
     pub fn len(self) -> usize {
-        self.0.count_ones() as usize
+        self.0.iter().map(|word| word.count_ones() as usize).sum()
     }
 
     /// Whether there are none.
@@ -51,7 +55,8 @@ impl Nodes {
 
     /// The nodes in ascending order.
     pub fn iter(self) -> impl Iterator<Item = usize> + Clone {
-        (1..=(u32::BITS - self.0.leading_zeros()) as usize).filter(move |node| self.contains(*node))
+        let end = |word: usize| (word + 1) * BITS - self.0[word].leading_zeros() as usize;
+        (1..=self.0.iter().rposition(|word| *word != 0).map_or(0, end)).filter(move |node| self.contains(*node))
     }
 
     /// All ordered pairs, including those of a node with itself.
@@ -69,7 +74,7 @@ impl BitOr for Nodes {
     type Output = Nodes;
 
     fn bitor(self, other: Nodes) -> Nodes {
-        Nodes(self.0 | other.0)
+        Nodes(std::array::from_fn(|word| self.0[word] | other.0[word]))
     }
 }
 
@@ -77,7 +82,7 @@ impl BitAnd for Nodes {
     type Output = Nodes;
 
     fn bitand(self, other: Nodes) -> Nodes {
-        Nodes(self.0 & other.0)
+        Nodes(std::array::from_fn(|word| self.0[word] & other.0[word]))
     }
 }
 
@@ -85,7 +90,7 @@ impl Sub for Nodes {
     type Output = Nodes;
 
     fn sub(self, other: Nodes) -> Nodes {
-        Nodes(self.0 & !other.0)
+        Nodes(std::array::from_fn(|word| self.0[word] & !other.0[word]))
     }
 }
 

@@ -60,6 +60,7 @@ struct Parser {
     steps: Vec<(usize, Step)>,
     end: Option<Duration>,
     expectations: Vec<(usize, Expectation)>,
+    guards_a_gain: bool,
 }
 
 impl Parser {
@@ -67,7 +68,8 @@ impl Parser {
         let nodes = if let ["nodes", count] = first { count.parse().ok() } else { None };
         let nodes = nodes.filter(|nodes| (2..=Nodes::MAX).contains(nodes));
         let nodes = nodes.ok_or(format!("begin with \"nodes N\", where N is from 2 to {}", Nodes::MAX))?;
-        Ok(Parser { cluster: Cluster::new(nodes), steps: Vec::new(), end: None, expectations: Vec::new() })
+        let cluster = Cluster::new(nodes);
+        Ok(Parser { cluster, steps: Vec::new(), end: None, expectations: Vec::new(), guards_a_gain: false })
     }
 
     fn read(&mut self, line: usize, words: &[&str]) -> Result<(), String> {
@@ -77,6 +79,7 @@ impl Parser {
                 self.steps.extend(steps.into_iter().map(|step| (line, step)));
             }
             ["end", "at", at] => self.end = Some(time(at)?),
+            ["expect", "no", "worse", "than", "corosync"] => self.guards_a_gain = true,
             ["expect", ref rest @ ..] => self.expectations.push((line, self.expectation(rest)?)),
             _ if !self.steps.is_empty() => {
                 return Err("after the first step, a line begins with at, end or expect".into())
@@ -258,6 +261,7 @@ impl Parser {
         }
         let mut scenario = Scenario::new(self.cluster, self.steps.into_iter().map(|(_, step)| step).collect(), end);
         scenario.expectations = self.expectations.into_iter().map(|(_, expectation)| expectation).collect();
+        scenario.guards_a_gain = self.guards_a_gain;
         Ok(scenario)
     }
 }

@@ -75,6 +75,13 @@ impl<'a> Run<'a> {
             .expect("the periods must cover all times")
     }
 
+    /// The loosest of the bounds during a period.
+    pub fn longest_bounds(&self, period: &Period) -> Bounds {
+        let valid = self.bounds.iter().filter(|(valid, _)| valid.start <= period.end && period.start < valid.end);
+        let rotation = valid.map(|(_, bounds)| bounds.rotation).max().unwrap_or_default();
+        Bounds { rotation, ..self.bounds(period.end) }
+    }
+
     /// The time and the node of each override that lowers the expected votes. votequorum refuses a value below the
     /// votes that are present.
     pub fn overrides(&self) -> impl Iterator<Item = (Duration, usize)> + '_ {
@@ -145,10 +152,6 @@ impl<'a> Run<'a> {
     /// The periods of at least `SHORTEST_STALL` in which `receiver` got no message from `sender`. A period ends early
     /// if the daemon of either node exits.
     pub fn gaps(&self, sender: usize, receiver: usize) -> Vec<Period> {
-        let deliveries = self.record(receiver).deliveries.iter().filter(|(_, from)| *from == sender);
-        let mut times = vec![Duration::ZERO];
-        times.extend(deliveries.map(|(at, _)| *at).filter(|at| *at < self.scenario.end()));
-        times.push(self.scenario.end());
         let is_stall = |period: &Period| length(period) >= SHORTEST_STALL;
         let while_both_live = |Range { start, end }: Period| {
             start
@@ -156,7 +159,8 @@ impl<'a> Run<'a> {
                     .min(self.conditions.daemon_end_time(sender, start))
                     .min(self.conditions.daemon_end_time(receiver, start))
         };
-        times.windows(2).map(|pair| pair[0]..pair[1]).filter(is_stall).map(while_both_live).filter(is_stall).collect()
+        let gaps = self.history.gaps(sender, receiver, &self.whole());
+        gaps.into_iter().filter(is_stall).map(while_both_live).filter(is_stall).collect()
     }
 
     /// The periods in which a node's ring delivered nothing, not even the node's own messages.

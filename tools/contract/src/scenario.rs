@@ -122,6 +122,20 @@ impl Action {
         (repair != self).then_some(repair)
     }
 
+    /// Whether it loses packets, or ends or stops a daemon against the operator's will.
+    pub(crate) fn is_fault(self) -> bool {
+        use Action::{Hang, Kill, Loss, Pause, PowerOff, Suspend};
+        matches!(self, Loss(1.., _) | Kill(_) | PowerOff(_) | Hang(_) | Pause(_) | Suspend(_))
+    }
+
+    /// The node whose daemon it starts or ends.
+    pub(crate) fn node(self) -> Option<usize> {
+        match self {
+            Action::Kill(node) | Action::PowerOff(node) | Action::Stop(node) | Action::Start(node) => Some(node),
+            _ => None,
+        }
+    }
+
     /// Whether it changes when packets arrive, which takes a [`Wire`](crate::Wire).
     pub fn needs_wire(self) -> bool {
         matches!(self, Action::Delay(..) | Action::Duplicate(..) | Action::Queue(..) | Action::Limit(..))
@@ -159,6 +173,8 @@ pub struct Scenario {
     steps: Vec<Step>,
     end: Duration,
     pub(crate) expectations: Vec<Expectation>,
+    /// Whether users rely on the result, so that it must be no worse than corosync's even outside the fault model.
+    pub(crate) guards_a_gain: bool,
 }
 
 impl Scenario {
@@ -167,7 +183,7 @@ impl Scenario {
         let mut state = State::new(&cluster);
         steps.sort_by_key(|step| step.at);
         steps.retain(|step| step.at <= end && state.apply(*step).is_ok());
-        Scenario { cluster, steps, end, expectations: Vec::new() }
+        Scenario { cluster, steps, end, expectations: Vec::new(), guards_a_gain: false }
     }
 
     /// The scenario in which all timeouts, delays and faults are `factor` times as long.
@@ -261,6 +277,9 @@ impl fmt::Display for Scenario {
             writeln!(f, "at {}: {action}", Seconds(*at))?;
         }
         writeln!(f, "end at {}", Seconds(self.end))?;
+        if self.guards_a_gain {
+            writeln!(f, "expect no worse than corosync")?;
+        }
         self.expectations.iter().try_for_each(|expectation| writeln!(f, "{expectation}"))
     }
 }

@@ -26,11 +26,14 @@ pub enum Search {
     Operator,
     /// Faults on a slow network, on single links, and for five minutes.
     Network,
+    /// Outages, pauses and power failures that hit all nodes.
+    Together,
 }
 
 impl Search {
     /// All of them.
-    pub const ALL: [Search; 5] = [Search::Faults, Search::Slow, Search::Longer, Search::Operator, Search::Network];
+    pub const ALL: [Search; 6] =
+        [Search::Faults, Search::Slow, Search::Longer, Search::Operator, Search::Network, Search::Together];
 
     /// The scenario of a seed.
     pub fn draw(self, seed: u64) -> Scenario {
@@ -40,6 +43,7 @@ impl Search {
             Search::Longer => draw::slow::draw_silences(seed),
             Search::Operator => draw::operator::draw(seed),
             Search::Network => draw::network::draw(seed),
+            Search::Together => draw::together::draw(seed),
         }
     }
 
@@ -98,6 +102,7 @@ impl fmt::Display for Search {
             Search::Longer => "longer",
             Search::Operator => "operator",
             Search::Network => "network",
+            Search::Together => "together",
         })
     }
 }

@@ -191,9 +191,26 @@ impl State {
         self.has_daemon(node) && !self.runs(node)
     }
 
-    /// Whether the node's whole host is frozen, and not only its daemon.
-    pub(crate) fn is_paused(&self, node: usize) -> bool {
-        matches!(self.health(node), Health::Paused | Health::Suspended)
+    /// The nodes whose daemon is paused or hung.
+    pub(crate) fn frozen(&self) -> Nodes {
+        self.cluster.all().iter().filter(|node| self.is_frozen(*node)).collect()
+    }
+
+    /// The arbiter, and the nodes that have a daemon.
+    pub(crate) fn live(&self) -> Nodes {
+        self.hosts().iter().filter(|host| self.has_daemon(*host)).collect()
+    }
+
+    /// The percentage of each path between live hosts that loses packets.
+    pub(crate) fn losses(&self) -> impl Iterator<Item = u8> + '_ {
+        self.live().pairs().flat_map(|(from, to)| self.paths(from, to)).map(|path| path.loss).filter(|loss| *loss > 0)
+    }
+
+    /// The pairs of live hosts between which some link loses packets.
+    pub(crate) fn lossy_pairs(&self) -> Vec<Nodes> {
+        let loses = |from: usize, to: usize| self.paths(from, to).any(|path| path.loss > 0);
+        let pairs = self.live().pairs().filter(|&(one, other)| one < other && (loses(one, other) || loses(other, one)));
+        pairs.map(|(one, other)| Nodes::from_iter([one, other])).collect()
     }
 
     /// When the node's present daemon was started.

@@ -6,7 +6,8 @@ use std::fmt;
 use crate::comparison::{compare, Repeats};
 use crate::history::History;
 use crate::measures::Subject;
-use crate::properties::{self, tolerance};
+use crate::model::place;
+use crate::properties::{self, slow};
 use crate::run::Run;
 use crate::scenario::Scenario;
 
@@ -19,21 +20,29 @@ pub enum Engine {
     Corosync,
 }
 
-/// The checks that a run can fail: the six properties of the contract, and five other checks.
+/// The checks that a run can fail: the properties of the contract, and some others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Property {
-    /// A cluster that is only slow must lose no member, no quorum and no last link.
+    /// A short silence or a slow cluster must remove nobody, and no fault of one node may remove another.
     Tolerance,
-    /// A member or a quorum that corosync keeps must be kept.
+    /// A member or a quorum that corosync keeps must be kept. Only the comparison finds this.
     NoNeedlessLoss,
+    /// A node that joins must not cost a ring its quorum.
+    JoinCostsNothing,
     /// A node that could stay must be able to join, and soon.
     Return,
     /// A running node must lose quorum before a quorate ring removes it.
     OneQuorateSide,
+    /// When all faults have ended, the running nodes must form one ring.
+    Convergence,
+    /// A crashed daemon must be out at once.
+    Crash,
     /// A fault may stop delivery among the other nodes only for a bounded time.
     BoundedGap,
     /// Nodes on one side of a split must never see each other leave.
     GroupsStayTogether,
+    /// Nodes that are hit together must recover together.
+    RecoveryTogether,
     /// With a stall budget, a node that keeps stalling the ring must be removed.
     StallBudget,
     /// Longer timeouts must not cause a removal.
@@ -57,18 +66,30 @@ pub struct Violation {
 }
 
 /// Applies all checks. `play` gets an engine and a run number, and should vary the run's timing with that number.
-pub fn judge(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
-    judge_by(scenario, Subject::all, repeats, play)
+///
+/// Most scenarios need a single run. Inside the model, corosync is consulted only if the sides of a split that could
+/// both be quorate change more than 0.5 s apart.
+pub fn judge(scenario: &Scenario, repeats: Repeats, mut play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
+    let history = play(Engine::Evensong, 0);
+    let (run, mut violations) = (Run::new(scenario, &history), judge_alone(scenario, Engine::Evensong, &history));
+    let subjects = match scenario.guards_a_gain || scenario.cluster.is_classic() {
+        _ if history.broken.is_some() => Vec::new(),
+        true => Subject::all(&run),
+        false => Vec::from_iter(Subject::overlap(&run).filter(|_| place(scenario).is_ok())),
+    };
+    violations.extend(compare_engines(&run, subjects, repeats, play));
+    violations
 }
 
-/// Applies the checks that need only a single run of evensong. It plays further runs only if that one exceeds a bound
-/// which the contract raises to corosync's.
-pub fn judge_once(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
-    judge_by(scenario, Subject::bounded, repeats, play)
+/// Lists the measures in which evensong is worse than corosync, whether or not the contract forbids that.
+pub fn measure(scenario: &Scenario, repeats: Repeats, mut play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
+    let history = play(Engine::Evensong, 0);
+    let run = Run::new(scenario, &history);
+    compare_engines(&run, if history.broken.is_none() { Subject::all(&run) } else { Vec::new() }, repeats, play)
 }
 
-/// Applies the checks that do not refer to corosync to one run of an engine. corosync owes only tolerance and the
-/// scenario's expectations.
+/// Applies the checks that do not refer to corosync to one run of an engine. corosync need only tolerate a slow
+/// cluster, and meet the scenario's expectations.
 pub fn judge_alone(scenario: &Scenario, engine: Engine, history: &History) -> Vec<Violation> {
     let is_reference = engine == Engine::Corosync;
     let violation = |property: Property, text: String| Violation {
@@ -81,29 +102,24 @@ pub fn judge_alone(scenario: &Scenario, engine: Engine, history: &History) -> Ve
     let run = Run::new(scenario, history);
     let mut violations = match engine {
         Engine::Evensong => properties::check(&run),
-        Engine::Corosync => Vec::from_iter(tolerance::check(&run).map(|text| violation(Property::Tolerance, text))),
+        Engine::Corosync => Vec::from_iter(slow::check(&run).map(|text| violation(Property::Tolerance, text))),
     };
+    violations.extend(history.apart.clone().map(|text| violation(Property::Convergence, text)));
     let unmet = scenario.expectations.iter().filter_map(|expectation| expectation.check(&run, engine));
     violations.extend(unmet.map(|text| violation(Property::Expectation, text)));
     violations
 }
 
-fn judge_by(
-    scenario: &Scenario,
-    subjects: fn(&Run<'_>) -> Vec<Subject>,
+fn compare_engines(
+    run: &Run<'_>,
+    subjects: Vec<Subject>,
     repeats: Repeats,
-    mut play: impl FnMut(Engine, u32) -> History,
+    play: impl FnMut(Engine, u32) -> History,
 ) -> Vec<Violation> {
-    let history = play(Engine::Evensong, 0);
-    let mut violations = judge_alone(scenario, Engine::Evensong, &history);
-    if history.broken.is_some() {
-        return violations;
-    }
-    let (run, play) = (Run::new(scenario, &history), RefCell::new(play));
+    let play = RefCell::new(play);
     let again = |number: u32| play.borrow_mut()(Engine::Evensong, number);
     let reference = |number: u32| play.borrow_mut()(Engine::Corosync, number);
-    violations.extend(compare(&run, subjects(&run), repeats, again, reference));
-    violations
+    compare(run, subjects, repeats, again, reference)
 }
 
 /// Validates the checks themselves: corosync must meet the scenario's expectations of it, and must not be worse than
@@ -138,6 +154,10 @@ impl fmt::Display for Property {
             Property::BoundedGap => "bounded-gap",
             Property::Tolerance => "tolerance",
             Property::NoNeedlessLoss => "no-needless-loss",
+            Property::JoinCostsNothing => "join-costs-nothing",
+            Property::Convergence => "convergence",
+            Property::Crash => "crash",
+            Property::RecoveryTogether => "recovery-together",
             Property::Return => "return",
             Property::GroupsStayTogether => "groups-stay-together",
             Property::StallBudget => "stall-budget",

@@ -43,7 +43,7 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         Mutation::SafEventsOnce | Mutation::SafMessagesOnce => (&[Profile::Saf], Some(Property::SingleDelivery)),
         Mutation::StepDown => return find_contract_violation(rule, Contract::OneQuorateSide, first, most),
         Mutation::SilentRemoval => return find_contract_violation(rule, Contract::BoundedGap, first, most),
-        Mutation::PromiseWait => return find_contract_violation(rule, Contract::NoNeedlessLoss, first, most),
+        Mutation::PromiseWait => return find_contract_violation(rule, Contract::Tolerance, first, most),
         Mutation::StallBudget => return find_contract_violation(rule, Contract::StallBudget, first, most),
         Mutation::ShortProbation => return find_contract_violation(rule, Contract::Return, first, most),
         Mutation::MinorityRing => return find_contract_violation(rule, Contract::GroupsStayTogether, first, most),

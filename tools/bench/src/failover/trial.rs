@@ -1,7 +1,9 @@
 //! One trial of the `failover` section: applies one fault to a formed ring and measures the effect. An *observer*
 //! client on each node records the memberships, quorum and test messages (probes) that it receives.
 
-use evensong_contract::Step;
+use std::time::Duration;
+
+use evensong_contract::{Scenario, Step};
 use evensong_lab::lab::Lab;
 use evensong_lab::observer::{now, Observer, PROBES_PER_SECOND};
 use evensong_lab::scenario::Injector;
@@ -36,6 +38,8 @@ pub struct Trial<'a> {
     observers: Vec<Observer>,
     lab: Lab,
     injector: Injector,
+    /// When the fault began, and its steps.
+    fault: (f64, Vec<Step>),
     /// The nodes whose logs are shown, each with the length of its log before the fault.
     logged: [(usize, usize); 2],
     interrupt: &'a Interrupt,
@@ -52,7 +56,16 @@ impl<'a> Trial<'a> {
         crate::knet::ENCRYPTED.wait_for_mtu(&lab);
         let injector =
             Injector::new(&ring.cluster(), lab.node(1).engine().expect("the daemons must have been started"));
-        Trial { case, ring, lab, injector, observers, logged: [(1, 0), (VICTIM, 0)], interrupt }
+        Trial {
+            case,
+            ring,
+            lab,
+            injector,
+            fault: (now(), Vec::new()),
+            observers,
+            logged: [(1, 0), (VICTIM, 0)],
+            interrupt,
+        }
     }
 
     /// Applies the fault after `delay` seconds. `window` is the usual number of seconds for which timely probes are
@@ -66,6 +79,7 @@ impl<'a> Trial<'a> {
         self.logged = self.logged.map(|(node, _)| (node, self.lab.node(node).log().len()));
         let (start, window) = (now(), self.case.window(window));
         let steps = self.case.steps(self.ring, window);
+        self.fault = (start, steps.clone());
         let figure = match self.case {
             Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => self.recovery(&steps),
             Case::ShortCut | Case::Stopped => self.count_removals(&steps),
@@ -81,7 +95,7 @@ impl<'a> Trial<'a> {
             None => {
                 let (histories, mut extras) = (self.histories(), Vec::new());
                 if matches!(self.case, Case::Flapping | Case::Lossy | Case::Deaf) {
-                    extras.push((Extra::Gap, histories.longest_gap(start, start + window)));
+                    extras.push((Extra::Gap, histories.longest_gap(window)));
                 }
                 if matches!(self.case, Case::Silent | Case::Flapping) && figure.is_ok() {
                     extras.push((Extra::Return, self.repair()?));
@@ -101,7 +115,9 @@ impl<'a> Trial<'a> {
 
     fn histories(&mut self) -> Histories {
         let nodes = self.observers.iter_mut().map(|observer| observer.history().clone()).collect();
-        Histories { case: self.case, nodes }
+        let (start, steps) = self.fault.clone();
+        let scenario = Scenario::new(self.ring.cluster(), steps, Duration::from_secs_f64((now() - start).max(0.0)));
+        Histories { case: self.case, scenario, start, nodes }
     }
 
     fn sleep_until(&self, time: f64) -> Result<(), String> {

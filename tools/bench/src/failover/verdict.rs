@@ -1,7 +1,12 @@
 //! Computes the results of one failover trial from the memberships, quorum states and test messages (probes) that the
-//! clients on its nodes received. A *victim* is a node that the fault is applied to.
+//! clients on its nodes received. A *victim* is a node that the fault is applied to. The properties of the
+//! membership contract are judged by `evensong-contract`.
 
+use std::time::Duration;
+
+use evensong_contract::{removed_while_quorate, Group, Nodes, Scenario};
 use evensong_lab::observer::{History, View};
+use evensong_lab::scenario::record;
 
 use super::case::Case;
 
@@ -11,12 +16,23 @@ pub const TIMELY: f64 = 0.5;
 /// The history of each node, from just before the fault.
 pub struct Histories {
     pub case: Case,
+    /// The steps of the fault, whose times count from `start`.
+    pub scenario: Scenario,
+    pub start: f64,
     pub nodes: Vec<History>,
 }
 
 impl Histories {
     fn healthy(&self) -> impl Iterator<Item = (usize, &History)> {
         self.case.healthy(self.nodes.len()).into_iter().map(|node| (node, &self.nodes[node - 1]))
+    }
+
+    /// The same records in the contract's form, and the healthy nodes.
+    fn for_the_contract(&self) -> (evensong_contract::History, Group) {
+        let records = self.nodes.iter().map(|history| record([history], self.start)).collect();
+        let nodes = Nodes::from_iter(self.case.healthy(self.nodes.len()));
+        let healthy = Group { nodes, has_votes: 2 * nodes.len() > self.nodes.len() };
+        (evensong_contract::History { records, ..Default::default() }, healthy)
     }
 
     /// The time by which every healthy node had reported a membership of exactly the healthy nodes.
@@ -39,14 +55,10 @@ impl Histories {
         100.0 * (0..probes).filter(timely).count() as f64 / probes as f64
     }
 
-    /// The longest time between `start` and `end` in which a healthy node delivered no probe.
-    pub fn longest_gap(&self, start: f64, end: f64) -> f64 {
-        let of_node = |history: &History| {
-            let arrivals = history.deliveries.iter().map(|(time, _)| time.clamp(start, end));
-            let times = Vec::from_iter([start].into_iter().chain(arrivals).chain([end]));
-            times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max)
-        };
-        self.healthy().map(|(_, history)| of_node(history)).fold(0.0, f64::max)
+    /// The longest time in the first `seconds` in which a healthy node delivered no probe. Node 1 sends them.
+    pub fn longest_gap(&self, seconds: f64) -> f64 {
+        let (history, healthy) = self.for_the_contract();
+        healthy.longest_gap(Nodes::one(1), &history, &(Duration::ZERO..Duration::from_secs_f64(seconds))).as_secs_f64()
     }
 
     /// Since when all nodes have been in one quorate ring, if they are.
@@ -58,33 +70,30 @@ impl Histories {
 
     /// The healthy nodes that lost another healthy node, or lost quorum although the healthy nodes are a majority.
     pub fn harmed(&self) -> Vec<usize> {
-        let healthy = self.case.healthy(self.nodes.len());
-        let majority = 2 * healthy.len() > self.nodes.len();
-        let harmed = |history: &History| {
-            history.removals().any(|(node, _)| healthy.contains(&node))
-                || majority && history.views.iter().any(|view| !view.quorate)
-        };
-        self.healthy().filter(|(_, history)| harmed(history)).map(|(node, _)| node).collect()
+        let (history, healthy) = self.for_the_contract();
+        healthy.harmed(&history, &(Duration::ZERO..Duration::MAX)).iter().collect()
     }
 
-    /// The victims that were still quorate when a quorate healthy node reported their removal. A killed or paused
-    /// victim does not count, because it is not running.
+    /// The nodes that were still quorate when another node had a quorate ring without them.
     pub fn removed_while_quorate(&self) -> Vec<usize> {
-        if matches!(self.case, Case::Killed | Case::Stopped) {
-            return Vec::new();
-        }
-        let late = |victim: &usize| {
-            let quorate_at = |time| self.nodes[victim - 1].at(time).is_some_and(|view| view.quorate);
-            let mut removals = self.healthy().flat_map(|(_, history)| history.removals());
-            removals.any(|(node, view)| node == *victim && view.quorate && quorate_at(view.time))
-        };
-        self.case.victims().iter().copied().filter(late).collect()
+        removed_while_quorate(&self.scenario, &self.for_the_contract().0).iter().collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use evensong_contract::Cluster;
+
     use super::*;
+
+    fn of(case: Case, nodes: Vec<History>) -> Histories {
+        Histories {
+            case,
+            scenario: Scenario::new(Cluster::new(3), Vec::new(), Duration::from_secs(20)),
+            start: 0.0,
+            nodes,
+        }
+    }
 
     /// Three nodes, each of which reports one change: its time and the new members.
     fn after(case: Case, changes: [(f64, &[usize]); 3]) -> Histories {
@@ -92,7 +101,7 @@ mod tests {
             |time, members: &[usize]| View { time, ring: 0, quorate: members.len() > 1, members: members.to_vec() };
         let history =
             |(time, members)| History { views: vec![view(0.0, &[1, 2, 3]), view(time, members)], ..History::default() };
-        Histories { case, nodes: changes.map(history).into() }
+        of(case, changes.map(history).into())
     }
 
     #[test]
@@ -115,7 +124,7 @@ mod tests {
         let history =
             |times: &[f64]| History { deliveries: times.iter().map(|time| (*time, 1)).collect(), ..History::default() };
         let nodes = vec![history(&[1.0, 4.0, 9.0]), history(&[]), history(&[1.0, 4.0])];
-        assert_eq!(Histories { case: Case::Lossy, nodes }.longest_gap(0.0, 10.0), 6.0);
+        assert_eq!(of(Case::Lossy, nodes).longest_gap(10.0), 6.0);
     }
 
     #[test]
@@ -133,6 +142,6 @@ mod tests {
         let history = |delays: &[f64]| History { delays: (0..).zip(delays.to_vec()).collect(), ..History::default() };
         let nodes = vec![history(&[0.1; 4]), history(&[]), history(&[0.1, 0.6, 0.5])];
         // Node 2 is the victim and does not count. Node 3 gets the second probe too late and misses the fourth.
-        assert_eq!(Histories { case: Case::Lossy, nodes }.service(4), 50.0);
+        assert_eq!(of(Case::Lossy, nodes).service(4), 50.0);
     }
 }

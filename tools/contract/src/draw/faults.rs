@@ -1,5 +1,5 @@
 //! Random scenarios: mostly the clusters that users run, with faults that change over time, repeat, and hit a ring that
-//! is already degraded.
+//! is already degraded. Most of them are inside the fault model.
 
 use std::time::Duration;
 
@@ -7,11 +7,14 @@ use super::draw_quorum;
 use crate::cluster::{Cluster, Transport};
 use crate::nodes::Nodes;
 use crate::rng::Rng;
-use crate::scenario::{Action, Paths, Scenario, Step};
+use crate::scenario::{Action, Edit, Paths, Scenario, Step};
 
-/// The milliseconds from the last repair to the end of the scenario. They cover the longest time that the contract
-/// allows for a node's return, 15 s.
+/// The milliseconds from the end of the last fault to the end of the scenario. They cover the longest time that the
+/// contract allows for a node's return, 15 s.
 const AFTERMATH: u64 = 18_000;
+
+/// The milliseconds after which the ring has settled, so that a node which was off may start.
+const SETTLING: u64 = 5000;
 
 /// The scenario of a seed.
 pub fn draw(seed: u64) -> Scenario {
@@ -24,9 +27,9 @@ pub fn draw(seed: u64) -> Scenario {
     // If the ring was degraded, `repair` is the action that undoes that.
     let repair = script.steps.first().and_then(|step| step.action.repair());
     let end = script.fault(start);
-    if repair.is_some() || script.rng.one_in(4) {
+    if repair.is_some() || script.rng.one_in(3) {
         let offset = script.rng.below(timeout);
-        script.second_fault(start + offset, repair);
+        script.second_event(start + offset, repair);
     }
     script.finish(end, repair)
 }
@@ -99,8 +102,8 @@ impl Script {
         let (node, (one, other)) = (self.node(), self.pair());
         let isolated = Paths::between(Nodes::one(node), self.hosts().without(node));
         let link = Paths::between(one, other);
-        let actions = [Action::Stop(node), Action::Stop(node), Action::Loss(100, isolated), Action::Loss(100, link)];
-        let action = self.rng.pick(&actions);
+        let cut = Action::Loss(100, self.rng.pick(&[isolated, link]));
+        let action = if self.rng.one_in(4) { cut } else { Action::Stop(node) };
         self.at(0, action);
         match action {
             Action::Stop(_) => 5000,
@@ -122,7 +125,8 @@ impl Script {
     fn impairment(&mut self, (one, other): (Nodes, Nodes)) -> Action {
         let both = Paths::between(one, other);
         let paths = self.rng.pick(&[both, both, Paths::one_way(one, other), Paths::one_way(other, one)]);
-        Action::Loss(self.rng.pick(&[100, 100, 100, 100, 100, 95, 80, 50, 20]), paths)
+        let percents: &[u8] = if self.rng.one_in(8) { &[95, 80, 50] } else { &[100, 100, 100, 100, 20, 20, 10] };
+        Action::Loss(self.rng.pick(percents), paths)
     }
 
     /// Adds the main fault, and returns when it ends.
@@ -132,11 +136,12 @@ impl Script {
         let pause = self.rng.pick(&[Action::Pause(node), Action::Pause(node), Action::Hang(node)]);
         let outage = self.rng.pick(&[Action::Kill(node), Action::PowerOff(node), Action::Stop(node), pause]);
         let (short, long) = (self.short_time(), self.long_time());
-        let (action, lasts, times) = match self.rng.below(16) {
+        let (action, lasts, times) = match self.rng.below(18) {
             0..=3 => return self.changing(start, sides),
             4..=6 => (cut, long, 1),
             7..=9 => (impairment, long + self.timeout, 1),
-            10 => (outage, self.rng.pick(&[short, long]), self.rng.between(1, 2)),
+            16 => (Action::Loss(20, Paths::between(self.hosts(), self.hosts())), long, 1),
+            10 | 17 => (outage, self.rng.pick(&[short, long]), self.rng.between(1, 2)),
             11 => (cut, self.timeout + 2000, self.rng.between(2, 4)),
             12 => (impairment, short, self.rng.between(1, 6)),
             13 | 14 => (pause, short, self.rng.between(2, 6)),
@@ -173,15 +178,17 @@ impl Script {
         now + lasts
     }
 
-    /// Adds a second event, which can overlap the main fault. It is either another fault or `repair`, which undoes the
-    /// fault that `degrade` has added.
-    fn second_fault(&mut self, at: u64, repair: Option<Action>) {
+    /// Adds a second event, which can overlap the main fault. It is an operator's step, another fault or `repair`, which
+    /// undoes what `degrade` has done.
+    fn second_event(&mut self, at: u64, repair: Option<Action>) {
         let (node, (one, other), lasts) = (self.node(), self.pair(), self.short_time());
-        match (repair.filter(|_| self.rng.one_in(2)), self.rng.below(4)) {
+        match (repair.filter(|_| self.rng.one_in(2)), self.rng.below(9)) {
             (Some(repair), _) => self.at(at, repair),
-            (None, 0 | 1) => self.lasting(at, 100, Action::Kill(node)),
-            (None, 2) => self.lasting(at, lasts, Action::Pause(node)),
-            (None, _) => self.lasting(at, lasts, Action::Loss(100, Paths::between(one, other))),
+            (None, 0) => self.lasting(at, 100, Action::Kill(node)),
+            (None, 1) => self.lasting(at, lasts, Action::Pause(node)),
+            (None, 2) => self.lasting(at, lasts, Action::Loss(100, Paths::between(one, other))),
+            (None, 3) => self.at(at, Action::Reload(Edit::default())),
+            (None, _) => self.lasting(at, lasts.max(1000), Action::Stop(node)),
         }
     }
 
@@ -189,7 +196,7 @@ impl Script {
     fn finish(mut self, end: u64, repair: Option<Action>) -> Scenario {
         let last = self.steps.iter().map(|step| step.at.as_millis() as u64).fold(end, u64::max);
         if let Some(repair) = repair {
-            self.at(last, repair);
+            self.at(last + SETTLING, repair);
         }
         Scenario::new(self.cluster, self.steps, Duration::from_millis(last + AFTERMATH))
     }

@@ -4,6 +4,7 @@ pub mod faults;
 pub mod network;
 pub mod operator;
 pub mod slow;
+pub mod together;
 
 use std::time::Duration;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{between, draw_cluster};
 use crate::cluster::Cluster;
 use crate::nodes::Nodes;
-use crate::properties::tolerance::slowness;
+use crate::properties::slow::slowness;
 use crate::rng::Rng;
 use crate::scenario::{Action, Paths, Scenario, Step};
 

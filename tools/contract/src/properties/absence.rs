@@ -1,40 +1,35 @@
-//! The property "return": on a LAN, a node that has two-way contact with all members is back within 3 s, and an
-//! operator's override acts at once. The `comparison` module checks the return on other networks, and after a boot.
+//! The property "return": on a LAN, a node that has two-way contact with all members is back within 3 s. A node that
+//! has used up a stall budget may be kept out until it has had contact for 15 s.
 //!
-//! A node that has used up a stall budget may be kept out until it has had contact for 15 s. No node may be kept
-//! waiting if the ring needs its vote for quorum, or is about to need it.
+//! Two further checks also apply outside the fault model: an operator's override acts at once, and no node is kept
+//! waiting if the ring is about to need its vote.
 
 use std::time::Duration;
 
 use super::budget::has_used_up_budget;
-use crate::bounds::Cause;
-use crate::exceptions::{
-    admission_under_heavy_loss, after_overload, arbiter_wait, expired_turns, follows_an_overload, follows_an_override,
-    is_removed_again, lossy_companion_wait, merge_beside_heavy_loss, merge_promises_end, promises_end,
-    stalled_host_wait, turns,
-};
+use crate::exceptions::{arbiter_wait, is_removed_again, promises_end, stalled_host_wait};
 use crate::history::View;
+use crate::model::{check_paths, Outside, MOST_LOSS};
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
+use crate::state::State;
 
 pub fn check(run: &Run<'_>) -> Option<String> {
     let periods = run.periods();
     let mut pairs = run.cluster.all().pairs().filter(|(member, node)| member != node);
-    let late = pairs.find_map(|(member, node)| check_pair(run, &periods, member, node));
-    late.or_else(|| run.cluster.all().iter().find_map(|node| check_quorum(run, node)))
-        .or_else(|| run.overrides().find_map(|(at, node)| check_override(run, node, at)))
-        .or_else(|| turns(run).iter().find_map(|period| check_turns(run, period.end)))
+    pairs.find_map(|(member, node)| check_pair(run, &periods, member, node))
 }
 
-/// Checks that all nodes are together within the bound of a gap after the last of the pauses by turns has ended, unless
-/// there is a further fault.
-fn check_turns(run: &Run<'_>, end: Duration) -> Option<String> {
-    let (all, due) = (run.cluster.all(), end + run.bounds(end).gap(Cause::Silence));
-    let faults = run.conditions.spans(end..due, |state| !state.in_contact(all) || !state.has_quorum(all, false));
-    let is_out = |node: &usize| run.view_at(*node, due).is_none_or(|view| !view.quorate || view.members != all);
-    let may_wait = all.iter().any(|node| has_used_up_budget(run, node, due));
-    let node = all.iter().find(is_out).filter(|_| due < run.scenario.end() && faults.is_empty() && !may_wait)?;
-    Some(format!("node {node} is not with all others at {}, after the last pause at {}", seconds(due), seconds(end)))
+pub fn check_overrides(run: &Run<'_>) -> Option<String> {
+    run.overrides().find_map(|(at, node)| check_override(run, node, at))
+}
+
+/// An admission needs the agreement of every member, which on a lossy or narrow path can take longer than a lease.
+pub fn check_needed_votes(run: &Run<'_>) -> Option<String> {
+    let mut losses = run.conditions.during(run.whole()).iter().flat_map(State::losses);
+    let is_fast = check_paths(run.scenario, &run.conditions) != Err(Outside::NarrowPath);
+    let applies = is_fast && losses.all(|loss| loss <= MOST_LOSS || loss == 100);
+    run.cluster.all().iter().filter(|_| applies).find_map(|node| check_quorum(run, node))
 }
 
 /// Checks that an override gives quorum at once to a ring that is undisturbed and then has the votes.
@@ -61,13 +56,19 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
             && newcomers.iter().all(is_waiting)
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
             && promises_end(run, newcomers, loss.start) <= loss.start
-            && !follows_an_override(run, &loss)
-            && !follows_an_overload(run, loss.start)
-            && !admission_under_heavy_loss(run, before, &loss);
+            && !follows_an_override(run, &loss);
         is_avoidable.then(|| {
             format!("node {node} loses quorum at {}, although nodes {newcomers} were reachable", seconds(loss.start))
         })
     })
+}
+
+/// Whether a ring may have this `loss` of quorum although candidates were waiting. After an override, a candidate may
+/// raise the threshold again, so its promise cannot keep the ring quorate. It must be admitted at once instead.
+///
+/// Scenario: `candidate-after-an-override`.
+fn follows_an_override(run: &Run<'_>, loss: &Period) -> bool {
+    run.overrides().any(|(at, _)| at < loss.start) && length(loss) <= run.bounds(loss.start).at_once()
 }
 
 /// Checks the time for which `node` is missing from the ring of `member`.
@@ -87,7 +88,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
             continue;
         };
         let wait = promise_wait(run, ring, node, period).max(stalled_host_wait(run, ring, node, period));
-        let contact = length(&after_overload(run, period)).saturating_sub(wait.max(turn_wait(run, node, period)));
+        let contact = length(period).saturating_sub(wait);
         undisturbed += contact;
         total += contact;
         inquorate_time = if ring.quorate { Duration::ZERO } else { inquorate_time + contact };
@@ -99,14 +100,12 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         };
         let bounds = run.bounds(period.start);
         let has_waited = total > bounds.longest_wait() || undisturbed > bounds.back() && !may_wait();
-        // After a second removal the bound is corosync's time, which is far below this one.
+        // After a second removal the wait follows libknet's, which is far below this bound.
         let is_excused =
             || total <= bounds.longest_wait() + bounds.stall_limit && is_removed_again(run, node, period.start);
         let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
         let device = || arbiter_wait(run, node, period).max(arbiter_wait(run, member, period));
-        let companion = || lossy_companion_wait(run, ring, node, &(period.end.saturating_sub(total)..period.end));
-        let third = || merge_beside_heavy_loss(run, ring, node, period.start);
-        if is_late && total > (bounds.back() + device() + companion()).max(third()) {
+        if is_late && total > bounds.back() + device() {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
                 ring.members,
@@ -135,14 +134,6 @@ fn promise_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Dur
     let nodes = ring.members | Nodes::one(node);
     match ring.quorate {
         true => Duration::ZERO,
-        false => overlap(period, &(Duration::ZERO..merge_promises_end(run, nodes, period.start))),
+        false => overlap(period, &(Duration::ZERO..promises_end(run, nodes, period.start))),
     }
-}
-
-/// The part of `period` in which `node` has resumed, but may be waiting for another node that pauses by turns with it.
-/// Only the timeout may part the two.
-fn turn_wait(run: &Run<'_>, node: usize, period: &Period) -> Duration {
-    let Some((_, pausing)) = expired_turns(run, period.start) else { return Duration::ZERO };
-    let state = run.conditions.at(period.start);
-    length(period) * u32::from(pausing.contains(node) && pausing.iter().any(|other| state.is_paused(other)))
 }

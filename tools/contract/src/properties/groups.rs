@@ -5,24 +5,21 @@
 
 use std::time::Duration;
 
-use crate::bounds::AT_ONCE;
-use crate::exceptions::{disagreement, either_end, follows_an_overload, is_interrupted_ring, parting_keeps_quorum};
+use crate::bounds::{AT_ONCE, ONE_SPLIT};
+use crate::exceptions::{either_end, is_interrupted_ring, parting_keeps_quorum};
 use crate::nodes::Nodes;
-use crate::run::{length, seconds, Run};
+use crate::run::{length, seconds, Period, Run};
 use crate::state::{Path, State};
 
-/// Cuts that happen within this time of each other count as one split.
-const ONE_SPLIT: Duration = Duration::from_millis(100);
-
-pub fn check(run: &Run<'_>) -> Option<String> {
+/// The property does not hold during `outages`, which hit all nodes together.
+pub fn check(run: &Run<'_>, outages: &[Period]) -> Option<String> {
     run.cluster.all().iter().find_map(|witness| {
         let mut departures = run.record(witness).departures.iter();
         let (at, node) = departures.find(|(at, node)| {
             are_on_one_side(run, witness, *node, *at)
                 && !has_restarted(run, witness, *node, *at)
                 && !is_interrupted_ring(run, witness, *node, *at)
-                && !follows_an_overload(run, *at)
-                && disagreement(run, *at).is_none_or(|it| !it.affected.contains(*node))
+                && !outages.iter().any(|outage| outage.contains(at))
                 && !parting_keeps_quorum(run, Nodes::from_iter([witness, *node]), *at)
         })?;
         Some(format!("node {witness} sees node {node} leave at {}, although both are in one partition", seconds(*at)))

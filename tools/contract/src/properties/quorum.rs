@@ -6,10 +6,17 @@
 
 use std::time::Duration;
 
-use crate::exceptions::{arbiter_wait, last_token_lead, resume_grace_end, void_promises_end};
-use crate::history::View;
+use crate::bounds::AT_ONCE;
+use crate::exceptions::{arbiter_wait, resume_grace_end, void_promises_end};
+use crate::history::{History, View};
+use crate::model::MOST_LOSS;
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Period, Run};
+use crate::scenario::Scenario;
+use crate::state::State;
+
+/// The least time by which sbd resets a node before the others presume it dead, if both sides change together.
+const SBD_MARGIN: Duration = Duration::from_secs(1);
 
 /// A time in which `loser` was still quorate although `winner` had a quorate ring without it, and which no
 /// exception covers.
@@ -28,6 +35,12 @@ pub fn check(run: &Run<'_>) -> Option<String> {
         seconds(period.start),
         seconds(length(&period))
     ))
+}
+
+/// The nodes that were still quorate when another node had a quorate ring without them.
+pub fn removed_while_quorate(scenario: &Scenario, history: &History) -> Nodes {
+    let overlaps = overlaps(&Run::new(scenario, history)).into_iter();
+    overlaps.filter(|it| length(&it.period) > history.resolution).map(|it| it.loser).collect()
 }
 
 /// The longest time for which a node stayed quorate after another node had a quorate ring without it, and whether each
@@ -80,4 +93,18 @@ fn overlap(run: &Run<'_>, winner: usize, ring: &View, loser: usize) -> Option<Pe
         run.record(winner).views.iter().skip_while(|view| *view != ring).find(|view| !view.quorate);
     let end = ended.into_iter().chain(winner_lost_quorum).map(|view| view.at).min().unwrap_or(Duration::MAX);
     Some(ring.at..end.min(run.conditions.daemon_end_time(loser, ring.at)))
+}
+
+/// By how much `loser` may change later than `winner` if the link between them has heavy loss. Each side
+/// counts the timeout from its own last token, and no protocol can tell a node whether its last one has arrived.
+/// corosync's sides can differ by a whole token timeout, but do so less often, because it retransmits less. With a
+/// quorum device, the sides must stay within the margin that fencing by watchdog needs. With `two_node`, no side loses
+/// quorum, so nothing relies on that margin. The loser then gets its own timeout, and one more for a merge that fails.
+///
+/// Scenario: `two-nodes-lose-most-packets`.
+fn last_token_lead(run: &Run<'_>, winner: usize, loser: usize, overlap: &Period) -> Duration {
+    let lead = run.with_lead(&(overlap.start..overlap.start));
+    let margin = if run.cluster.quorum.two_node { 2 * run.cluster.failure() } else { SBD_MARGIN };
+    let is_heavy = |state: &State| (MOST_LOSS + 1..100).contains(&state.loss_between(winner, loser));
+    margin.saturating_sub(AT_ONCE) * u32::from(run.conditions.during(lead).iter().any(is_heavy))
 }

@@ -1,15 +1,24 @@
 //! Tests of the comparison with corosync: which differences count as worse than corosync, and which do not.
 
 use super::Story;
-use crate::{judge, judge_reference, Engine, Property, Repeats};
+use crate::{judge, judge_reference, measure, Engine, Property, Repeats};
 
+/// Two causes, so that only the comparison applies.
 fn cut() -> Story {
-    Story::of("nodes 3; at 0: cut 3 - * for 5; end at 30")
+    Story::of("nodes 3; at 0: cut 3 - * for 5; at 1: pause 1 for 0.1; end at 30").guarded()
 }
 
 /// All nodes lose quorum for 0.1 s during the cut.
 fn blip() -> Story {
     cut().ring(4.0, &[1, 2, 3], false).ring(4.1, &[1, 2, 3], true)
+}
+
+#[test]
+fn the_comparison_is_only_a_measurement_unless_the_scenario_guards_a_gain() {
+    let scenario = Story::of("nodes 3; at 0: cut 3 - * for 5; at 1: pause 1 for 0.1; end at 30").scenario;
+    let play = |engine, _| if engine == Engine::Evensong { blip() } else { cut() }.history;
+    assert_eq!(judge(&scenario, Repeats::LAB, play), []);
+    assert!(measure(&scenario, Repeats::LAB, play).iter().any(|it| it.property == Property::NoNeedlessLoss));
 }
 
 #[test]
@@ -121,7 +130,7 @@ fn a_classic_ring_is_only_compared_with_corosync() {
 fn an_exit_excuses_no_loss_of_quorum_while_the_votes_suffice() {
     let stopped = Story::of("nodes 3; at 0: stop 3; end at 10");
     let blip = stopped.clone().ring(0.1, &[1, 2], false).ring(0.2, &[1, 2], true);
-    assert_eq!(blip.beside(&stopped.ring(0.1, &[1, 2], true)), [Property::NoNeedlessLoss]);
+    assert_eq!(blip.beside(&stopped.ring(0.1, &[1, 2], true)), [Property::Tolerance, Property::NoNeedlessLoss]);
 }
 
 #[test]

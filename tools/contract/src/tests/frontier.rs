@@ -1,6 +1,6 @@
 //! Tests of the search for the frontier.
 
-use crate::frontier::{Ladder, NarrowPath, Outcome};
+use crate::frontier::{Ladder, Outcome};
 use crate::{Action, Engine};
 
 #[test]
@@ -15,11 +15,4 @@ fn the_highest_tolerated_rung_is_found_and_a_difference_must_repeat() {
     });
     assert_eq!((&*stays.evensong, &*stays.corosync, stays.better), ("10 %", "30 %", Some(Engine::Corosync)));
     assert_eq!((&*returns.evensong, &*returns.corosync, returns.better), ("60 % (last rung)", "none", None));
-}
-
-#[test]
-fn only_a_lead_beyond_chance_counts_on_a_narrow_path() {
-    let counts = [(0, 0), (32, 32), (32, 0), (14, 18), (29, 32), (26, 32), (0, 32)];
-    let leads = counts.map(|(evensong, corosync)| NarrowPath::favours_corosync(evensong, corosync));
-    assert_eq!(leads, [false, false, false, false, false, true, true]);
 }

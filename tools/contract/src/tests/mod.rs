@@ -4,6 +4,7 @@ mod comparison;
 mod exceptions;
 mod format;
 mod frontier;
+mod model;
 mod properties;
 mod searches;
 mod wire;
@@ -57,6 +58,12 @@ impl Story {
         self
     }
 
+    /// Makes the comparison with corosync a check, and applies the other checks outside the fault model too.
+    fn guarded(mut self) -> Story {
+        self.scenario.guards_a_gain = true;
+        self
+    }
+
     /// Nothing is delivered between these times.
     fn stall(mut self, from: f64, to: f64) -> Story {
         for record in &mut self.history.records {
@@ -67,11 +74,15 @@ impl Story {
 
     /// The violated properties if corosync has the same history.
     fn violated(&self) -> Vec<Property> {
-        self.beside(self)
+        self.judged(self)
     }
 
-    /// The violated properties if evensong has this history, and corosync has the other.
+    /// The violated properties if evensong has this history, and must be no worse than corosync with the other.
     fn beside(&self, corosync: &Story) -> Vec<Property> {
+        self.clone().guarded().judged(corosync)
+    }
+
+    fn judged(&self, corosync: &Story) -> Vec<Property> {
         let play = |engine, _| if engine == Engine::Evensong { &self.history } else { &corosync.history }.clone();
         let mut found = Vec::from_iter(judge(&self.scenario, Repeats::LAB, play).iter().map(|it| it.property));
         found.sort();

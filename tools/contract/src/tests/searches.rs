@@ -1,12 +1,19 @@
 //! Tests of the random searches.
 
 use super::{time, Story};
-use crate::properties::tolerance::is_slow;
-use crate::{Engine, Repeats, Scenario, Search};
+use crate::properties::slow::is_slow;
+use crate::{place, Engine, Repeats, Scenario, Search};
 
 #[test]
 fn every_slow_schedule_is_subject_to_tolerance() {
     assert!((1..=40).map(|seed| Search::Slow.draw(seed)).all(|it| is_slow(&it) && !it.cluster.stall_budget));
+}
+
+#[test]
+fn most_schedules_are_inside_the_model() {
+    let inside = |search: Search| (1..=200).filter(|seed| place(&search.draw(*seed)).is_ok()).count();
+    assert_eq!(inside(Search::Together), 200);
+    assert!([Search::Faults, Search::Operator].into_iter().all(|search| inside(search) > 100));
 }
 
 #[test]

@@ -176,13 +176,15 @@ impl<'a> Playback<'a> {
         let ended =
             self.scenario.cluster.all().iter().filter(has_daemon).find(|node| !self.lab.node(*node).is_running());
         let broken = ended.map(|node| format!("the daemon of node {node} has ended\n{}", self.lab.log_tails()));
-        let mut records = Vec::from_iter(self.observers.iter_mut().map(|observers| record(observers, start_time)));
+        let mut records = Vec::from_iter(
+            self.observers.iter_mut().map(|it| record(it.iter_mut().map(Observer::history), start_time)),
+        );
         for ((record, node), skipped) in records.iter_mut().zip(self.lab.nodes()).zip(logged) {
             let log = node.log();
             let is_lost = |peer: &usize| log[skipped..].contains(&format!("host: {peer} has no active links"));
             record.lost_links = self.scenario.cluster.all().iter().filter(is_lost).collect();
         }
-        Ok(History { records, resolution: RESOLUTION, broken })
+        Ok(History { records, resolution: RESOLUTION, broken, apart: None })
     }
 
     /// Reports each time that the host holds up this thread. The daemons may have been held up too, which adds to every
@@ -201,13 +203,13 @@ impl<'a> Playback<'a> {
 }
 
 /// Merges the histories of one node's observers since `start`, which is a time of [`observer::now`].
-fn record(observers: &mut [Observer], start: f64) -> Record {
+pub fn record<'a>(histories: impl IntoIterator<Item = &'a observer::History>, start: f64) -> Record {
     let since_start = |time: f64| Duration::from_secs_f64((time - start).max(0.0));
     let timed = |events: &[(f64, usize)]| {
         Vec::from_iter(events.iter().filter(|(time, _)| *time > start).map(|(time, node)| (since_start(*time), *node)))
     };
     let mut record = Record::default();
-    for history in observers.iter_mut().map(Observer::history) {
+    for history in histories {
         let current = history.views.iter().rposition(|view| view.time <= start).unwrap_or(0);
         record.views.extend(history.views[current..].iter().map(|view| View {
             at: since_start(view.time),

@@ -93,7 +93,6 @@ pub enum Property {
     DeliveryOrder,
     SingleDelivery,
     MinorityFirst,
-    EarlyRemoval,
     Containment,
 }
 

@@ -19,7 +19,7 @@ use crate::options::{Corosync, Options};
 use crate::payload::NUMBERED;
 use crate::quorum_options::Rule;
 use crate::rng::{mix, Rng};
-use crate::run::last_panic;
+use crate::run::{bound, last_panic};
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
@@ -57,19 +57,25 @@ impl Player {
     /// The same, and also returns the times at which nodes sent frames.
     pub fn play_with_sends(self, scenario: &Scenario, engine: Engine, number: u32) -> (History, Vec<Duration>) {
         let mut world = self.world(scenario, engine, number);
+        let (mut finished, mut apart) = (None, None);
         let played = catch_unwind(AssertUnwindSafe(|| {
             settle(&mut world, engine)?;
             Playback::new(&mut world, scenario, self).play();
-            match witness(&mut world).is_storm() {
-                true => Err(format!("in run {number}, the membership never stops changing")),
-                false => Ok(()),
+            if witness(&mut world).is_storm() {
+                return Err(format!("in run {number}, the membership never stops changing"));
             }
+            world.trace.lines().for_each(|line| println!("{line}"));
+            finished = world.witness.take();
+            apart = (engine == Engine::Evensong).then(|| converge(&mut world, scenario)).flatten();
+            Ok(())
         }));
-        world.trace.lines().for_each(|line| println!("{line}"));
         let wrong = world.wrong.map(|wrong| format!("{:?}: {}", wrong.property, wrong.text));
         let broken = wrong.or(played.unwrap_or_else(|_| Err(last_panic())).err());
-        let (records, sends) = world.witness.expect("the world must have a witness").finish();
-        (History { records, resolution: Duration::ZERO, broken }, sends)
+        if broken.is_some() || apart.is_some() {
+            world.trace.lines().for_each(|line| println!("{line}"));
+        }
+        let (records, sends) = finished.or(world.witness).expect("the world must have a witness").finish();
+        (History { records, resolution: Duration::ZERO, broken, apart }, sends)
     }
 
     fn world(self, scenario: &Scenario, engine: Engine, number: u32) -> World {
@@ -102,7 +108,7 @@ impl Player {
         // A clock that stands still falls behind, and must not read less than zero.
         world.hosts.iter_mut().for_each(|host| host.clock.offset += nanos(scenario.end()));
         world.membership = Membership::default();
-        world.witness = Some(Witness::new(cluster.nodes));
+        world.witness = Some(Witness::new(cluster.nodes, true));
         world.qnetd = cluster.quorum.device.map(|_| Qnetd::new(cluster.nodes));
         for (from, to) in cluster.all().pairs() {
             world.network.link_mut(from - 1, to - 1).delay += nanos(cluster.distance(from, to));
@@ -139,6 +145,24 @@ fn settle(world: &mut World, engine: Engine) -> Result<(), String> {
     let phase = if world.qnetd.is_some() { 8 * SECOND } else { SECOND };
     world.run_until(world.now + rest + Rng::new(world.options.seed, 41).below(phase));
     Ok(())
+}
+
+/// Ends all faults after a scenario, and describes the rings if the running nodes do not form one in time.
+fn converge(world: &mut World, scenario: &Scenario) -> Option<String> {
+    let repaired = Scenario::new(scenario.cluster, Vec::new(), Duration::ZERO);
+    world.network.follow(Wire::new(&repaired, 0), world.now);
+    world.qnetd.iter_mut().for_each(Qnetd::repair);
+    // A pause that lasts until the end of the scenario ends one interval later.
+    world.run_until(world.now + nanos(PROBE_INTERVAL));
+    let (start, limit) = (world.now, bound(world).0);
+    while world.wrong.is_none() {
+        let rings = world.missing_ring()?;
+        if world.now > start + limit {
+            return Some(format!("{} ms after the end of all faults: {rings}", limit / MILLI));
+        }
+        world.run_until(world.now + 50 * MILLI);
+    }
+    None
 }
 
 /// A scenario that is being played. It advances the simulated time.

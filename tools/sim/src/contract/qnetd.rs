@@ -56,6 +56,11 @@ impl Qnetd {
         }
     }
 
+    /// Makes all clients reachable.
+    pub(super) fn repair(&mut self) {
+        self.clients.iter_mut().for_each(|client| client.is_reachable = true);
+    }
+
     /// The vote that a host's client casts in its ring; `None` while it waits for the arbiter.
     pub(crate) fn ask(&mut self, host: usize, ring: &Report, now: u64) -> Option<bool> {
         for client in self.clients.iter_mut().filter(|client| now - client.last_contact >= DEAD_PEER) {

@@ -5,14 +5,16 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 
 use evensong_contract::parallel::{cores, in_order};
-use evensong_contract::{judge, judge_once, judge_reference, summary, Engine, Repeats, Scenario, Search, Violation};
+use evensong_contract::{
+    judge, judge_reference, measure, place, summary, Engine, Repeats, Scenario, Search, Violation,
+};
 
 use super::{explorer, Player};
 
 /// At most this many failed runs are printed with their scenarios, for each suite.
 const SHOWN: usize = 5;
 
-/// Plays scenarios, and checks them against the membership contract and against corosync.
+/// Plays scenarios, and checks them against the membership contract.
 #[derive(Debug, clap::Args)]
 pub struct Contract {
     #[command(subcommand)]
@@ -24,7 +26,7 @@ pub struct Contract {
 
 #[derive(Debug, clap::Args)]
 struct Seeds {
-    /// The kind of schedule: faults, slow, longer, operator or network.
+    /// The kind of schedule: faults, slow, longer, operator, network or together.
     #[arg(long, default_value_t = Search::Faults)]
     kind: Search,
     /// First seed.
@@ -33,6 +35,16 @@ struct Seeds {
     /// Number of seeds.
     #[arg(long, default_value_t = 1)]
     seeds: u64,
+    /// Skip the seeds whose schedule is outside the fault model, without counting them.
+    #[arg(long)]
+    inside: bool,
+}
+
+impl Seeds {
+    fn iter(&self) -> impl Iterator<Item = u64> + Send + '_ {
+        let is_chosen = |seed: &u64| !self.inside || place(&self.kind.draw(*seed)).is_ok();
+        (self.seed..).filter(is_chosen).take(self.seeds as usize)
+    }
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -48,6 +60,8 @@ enum Suite {
     },
     /// Random schedules.
     Search(Seeds),
+    /// List the random schedules in which evensong does worse than emulated corosync. This is a measurement.
+    Compare(Seeds),
     /// The same checks on emulated corosync, which must find no violation.
     SelfCheck(Seeds),
     /// Systematically try each fault and repair before each frame, in small clusters.
@@ -87,14 +101,14 @@ enum Suite {
     },
 }
 
-/// Applies all checks of the contract to evensong, including the comparison with corosync.
+/// Applies all checks of the contract to evensong.
 pub fn check(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }
 
-/// Applies the checks that need a single run of evensong; see `judge_once`.
-fn check_once(scenario: &Scenario, player: Player) -> Vec<Violation> {
-    judge_once(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
+/// Lists the measures in which evensong is worse than emulated corosync.
+fn compare(scenario: &Scenario, player: Player) -> Vec<Violation> {
+    measure(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }
 
 /// Checks the emulated corosync against itself, which validates the checks.
@@ -127,6 +141,10 @@ impl Contract {
     pub fn run(&self) -> Result<bool, String> {
         match &self.suite {
             Suite::Search(seeds) => Ok(self.search(&seeds.kind.to_string(), seeds, Engine::Evensong)),
+            Suite::Compare(seeds) => {
+                self.compare(seeds);
+                Ok(true)
+            }
             Suite::SelfCheck(seeds) => Ok(self.search(&format!("self-check/{}", seeds.kind), seeds, Engine::Corosync)),
             Suite::Scenarios { seed, seeds } => self.files(*seed..seed.saturating_add(*seeds)),
             Suite::Explore { depth, cluster, one_in } => self.explore(usize::from(*depth), cluster, *one_in),
@@ -138,14 +156,29 @@ impl Contract {
         }
     }
 
-    fn search(&self, suite: &str, &Seeds { kind, seed, seeds }: &Seeds, engine: Engine) -> bool {
-        let seeds = seed..seed.saturating_add(seeds);
-        let failed = failures(seeds.clone(), |number| {
+    fn search(&self, suite: &str, seeds: &Seeds, engine: Engine) -> bool {
+        let kind = seeds.kind;
+        let failed = failures(seeds.iter(), |number| {
             let (scenario, player) = drawn(kind, number);
             let violations = check_drawn(kind, engine, &scenario, player);
             Played { number, scenario, player, search: Some(kind), violations }
         });
-        self.conclude(suite, seeds.count(), &failed)
+        let inside = seeds.iter().filter(|seed| place(&kind.draw(*seed)).is_ok()).count();
+        println!("{suite}: {inside} of {} schedules are inside the fault model", seeds.seeds);
+        self.conclude(suite, seeds.seeds as usize, &failed)
+    }
+
+    fn compare(&self, seeds: &Seeds) {
+        let worse = failures(seeds.iter(), |number| {
+            let (scenario, player) = drawn(seeds.kind, number);
+            Played { number, violations: compare(&scenario, player), scenario, player, search: None }
+        });
+        self.show("WORSE", &worse);
+        println!("{}: {} played, {} worse than corosync in some measure", seeds.kind, seeds.seeds, worse.len());
+    }
+
+    fn show(&self, title: &str, runs: &[Played]) {
+        runs.iter().take(if self.verbose { runs.len() } else { SHOWN }).for_each(|run| run.print(title));
     }
 
     fn files(&self, seeds: Range<u64>) -> Result<bool, String> {
@@ -183,7 +216,7 @@ impl Contract {
             println!("{suite}: {changes} faults or repairs, tried before each frame, give {unbounded} schedules");
             let count = schedules.len().div_ceil(one_in as usize);
             let failed = failures((0..).zip(schedules).step_by(one_in as usize), |(number, scenario)| Played {
-                violations: check_once(&scenario, player),
+                violations: check(&scenario, player),
                 number,
                 scenario,
                 player,
@@ -196,8 +229,7 @@ impl Contract {
 
     /// Prints the result of a suite of `count` runs, and returns whether it has passed.
     fn conclude(&self, suite: &str, count: usize, failed: &[Played]) -> bool {
-        let shown = if self.verbose { failed.len() } else { SHOWN };
-        failed.iter().take(shown).for_each(|run| run.print(&format!("FAILED {suite}")));
+        self.show(&format!("FAILED {suite}"), failed);
         println!("{suite}: {count} played, {} passed", count - failed.len());
         failed.is_empty()
     }
@@ -237,6 +269,10 @@ fn failures<J>(jobs: impl Iterator<Item = J> + Send, play: impl Fn(J) -> Played 
 }
 
 fn play(scenario: &Scenario, search: Option<Search>, player: Player, run: u32, trace_lines: usize) -> bool {
+    match place(scenario) {
+        Ok(()) => println!("The schedule is inside the fault model."),
+        Err(why) => println!("The schedule is outside the fault model, because {why}."),
+    }
     for engine in [Engine::Evensong, Engine::Corosync] {
         println!("{engine}:");
         print!("{}", summary(scenario, &Player { trace_lines, ..player }.play(scenario, engine, run)));
@@ -248,6 +284,8 @@ fn play(scenario: &Scenario, search: Option<Search>, player: Player, run: u32, t
         }
         None => check_both(scenario, player),
     };
+    let worse = if player.is_idle { Vec::new() } else { compare(scenario, player) };
+    worse.iter().filter(|it| !violations.contains(it)).for_each(|it| println!("worse than corosync: {}", it.text));
     violations.iter().for_each(|violation| println!("{violation}"));
     violations.is_empty()
 }

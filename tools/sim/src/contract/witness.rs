@@ -20,13 +20,15 @@ pub struct Witness {
     /// When the scenario began; `None` while the first ring forms.
     start: Option<u64>,
     records: Vec<Record>,
+    /// Without a quorum provider there are no quorum notifications, and the regular configurations take their place.
+    has_provider: bool,
     /// The distinct times at which a node sent a frame.
     sends: Vec<Duration>,
 }
 
 impl Witness {
-    pub(super) fn new(hosts: usize) -> Witness {
-        Witness { start: None, records: vec![Record::default(); hosts], sends: Vec::new() }
+    pub(crate) fn new(hosts: usize, has_provider: bool) -> Witness {
+        Witness { start: None, records: vec![Record::default(); hosts], has_provider, sends: Vec::new() }
     }
 
     /// Whether every node's latest view is quorate and has all nodes.
@@ -41,18 +43,18 @@ impl Witness {
     }
 
     /// Starts the scenario's clock, and forgets everything but the current views.
-    pub(super) fn begin(&mut self, now: u64) {
+    pub(crate) fn begin(&mut self, now: u64) {
         self.start = Some(now);
         for record in &mut self.records {
             *record = Record { views: Vec::from_iter(record.views.pop()), ..Record::default() };
         }
     }
 
-    pub(super) fn finish(self) -> (Vec<Record>, Vec<Duration>) {
+    pub(crate) fn finish(self) -> (Vec<Record>, Vec<Duration>) {
         (self.records, self.sends)
     }
 
-    fn time(&self, now: u64) -> Duration {
+    pub(crate) fn time(&self, now: u64) -> Duration {
         Duration::from_nanos(self.start.map_or(0, |start| now - start))
     }
 
@@ -74,8 +76,12 @@ impl Witness {
             Output::EvsDeliver { node, .. } => record.deliveries.push((at, node.0 as usize)),
             Output::EvsConfchg { change, .. } => {
                 record.departures.extend(change.left.iter().map(|node| (at, node.0 as usize)));
+                if !self.has_provider && !change.transitional {
+                    let members = change.members.iter().map(|node| node.0 as usize).collect();
+                    record.views.push(View { at, ring: change.ring.seq, members, quorate: true });
+                }
             }
-            Output::ControlEvent { to: OBSERVER, event } => {
+            Output::ControlEvent { to: OBSERVER, event } if self.has_provider => {
                 if let ControlEvent::Quorum(Event::Quorum { quorate, ring, members }) = &**event {
                     let members = members.iter().map(|node| node.0 as usize).collect();
                     record.views.push(View { at, ring: ring.seq, members, quorate: *quorate });

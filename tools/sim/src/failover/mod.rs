@@ -2,6 +2,7 @@
 
 mod draw;
 mod fault;
+mod incident;
 mod replays;
 mod trial;
 

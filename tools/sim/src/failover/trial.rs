@@ -1,16 +1,15 @@
-//! Runs a [`Plan`] with one bad node, and enables the checks that apply to its fault: whether a node may be removed,
-//! and how long delivery among the healthy nodes may stop.
+//! Runs a [`Plan`] with one bad node, and has the membership contract judge what the clients saw.
 
 use std::time::Duration;
 
-use evensong_contract::{Bounds, Cause};
-use evensong_proto::ids::NodeId;
+use evensong_contract::{History, Incident};
 use evensong_proto::{Guarantee, Request};
 
-use super::{Direction, NodeFault, Plan, Replays};
-use crate::check::membership::{bounds, Containment, GapLimit, Service};
+use super::{incident, NodeFault, Plan, Replays};
+use crate::check::membership::Service;
+use crate::check::{Property, Wrong};
+use crate::contract::Witness;
 use crate::host::NEVER;
-use crate::nanos;
 use crate::payload::NUMBERED;
 use crate::quorum_options::Rule;
 use crate::run::{self, Outcome};
@@ -35,6 +34,8 @@ pub struct Trial<'a> {
     /// Messages that the sender's node has not accepted yet.
     unsent: u64,
     next_replay: u64,
+    /// What the contract allows the fault; `None` before the first ring, or if it promises nothing beyond safety.
+    pub incident: Option<Incident>,
 }
 
 impl<'a> Trial<'a> {
@@ -47,11 +48,11 @@ impl<'a> Trial<'a> {
 
     /// Lets the ring of a new world form, and arms the checkers.
     pub fn prepare(world: &'a mut World, plan: Plan) -> Result<Trial<'a>, Outcome> {
-        let bounds = bounds(&world.options, &world.totem).expect("the profile must have fast membership");
+        world.witness = Some(Witness::new(world.hosts.len(), world.options.quorum != Rule::None));
         let next_replay = if plan.replay_every > 0 { 0 } else { NEVER };
         let healthy: Vec<usize> = (0..world.hosts.len()).filter(|host| plan.is_healthy(*host)).collect();
         let sender = healthy.first().copied().unwrap_or(plan.bad);
-        let mut trial = Trial { world, plan, sender, next_message: NEVER, unsent: 0, next_replay };
+        let mut trial = Trial { world, plan, sender, next_message: NEVER, unsent: 0, next_replay, incident: None };
         trial.run_for(MILLI);
         trial.wait_for_ring()?;
         if let Some(host) = plan.restarted {
@@ -61,23 +62,10 @@ impl<'a> Trial<'a> {
             trial.wait_for_ring()?;
         }
         let world = &mut *trial.world;
-        // Containment is checked only if the healthy nodes are a majority, and not if the whole network fails. Nor is
-        // it checked with randomly drawn quorum options, because the healthy nodes may then depend on the bad one's
-        // votes.
-        let is_majority = 2 * (world.hosts.len() - 1 - usize::from(plan.second.is_some())) > world.hosts.len();
-        let is_contained = is_majority && !matches!(world.options.quorum, Rule::Drawn(_));
-        let is_contained = is_contained && plan.fault != NodeFault::Blackout;
-        // The removal of a second node can leave the bad one with a single broken path. The ring may then remove either
-        // end of that path, including the healthy one.
-        let is_ambiguous = matches!(plan.fault, NodeFault::Partial { .. }) && plan.second.is_some();
-        if is_contained && !is_ambiguous {
-            let limit = plan.second.is_none().then(|| gap_limit(plan.fault, bounds));
-            world.membership.containment = Some(Containment::new(&world.checker, healthy.clone(), limit));
-            world.membership.service = Some(Service::new(&healthy));
-        }
-        if is_survived(&plan, bounds, outvotes_the_rest(world, plan.bad)) {
-            world.membership.forbid_removals(&world.checker);
-        }
+        world.witness.iter_mut().for_each(|witness| witness.begin(world.now));
+        trial.incident = incident::of(&plan, world, sender);
+        let stay_together = trial.incident.as_ref().is_some_and(|incident| !incident.spared.is_empty());
+        world.membership.service = stay_together.then(|| Service::new(&healthy));
         trial.next_message = trial.world.now;
         trial.run_for(plan.after);
         Ok(trial)
@@ -110,12 +98,25 @@ impl<'a> Trial<'a> {
         self.run_for(latency + CHANGE);
         self.wait_for_ring()?;
         self.world.membership.service = None;
+        self.judge()?;
         // Send some messages, because the token retransmit timeout adapts to the recovered path only in busy rotations.
         for _ in 0..WARM_UP {
             self.send();
             self.world.run_until(self.world.now + 4 * POLL);
         }
         Ok(())
+    }
+
+    /// Applies the contract's checks to the time since the ring has formed.
+    fn judge(&mut self) -> Result<(), Outcome> {
+        let witness = self.world.witness.take().expect("the trial must have a witness");
+        let Some(mut incident) = self.incident.take() else { return Ok(()) };
+        incident.period.end = witness.time(self.world.now);
+        // A gap shows only to within the interval of the messages.
+        incident.gap += Duration::from_nanos(self.plan.message_every);
+        let history = History { records: witness.finish().0, ..History::default() };
+        let Some(violation) = incident.check(&history).pop() else { return Ok(()) };
+        Err(Outcome::Wrong(Box::new(Wrong { property: Property::Containment, text: violation.to_string() })))
     }
 
     fn wait_for_ring(&mut self) -> Result<(), Outcome> {
@@ -182,45 +183,4 @@ impl<'a> Trial<'a> {
         world.put(client as usize, NUMBERED as u32, world.clients[client as usize].groups, false, request);
         world.checker.messages.len() > before
     }
-}
-
-/// Whether a host has more votes than all others together.
-fn outvotes_the_rest(world: &World, host: usize) -> bool {
-    let mut ids: Vec<NodeId> = world.hosts.iter().map(|host| host.id).collect();
-    ids.sort_unstable();
-    let nodes = world.options.quorum.options(&ids, 0).nodes;
-    let own: u32 = nodes.iter().filter(|it| it.node == world.hosts[host].id).map(|it| it.votes).sum();
-    2 * own > nodes.iter().map(|it| it.votes).sum()
-}
-
-/// True if all nodes must stay in the ring under this plan. That is so if it has no fault apart from replays, or if its
-/// only fault is a short silence or stall.
-///
-/// `alone` is whether the bad node has quorum by its own votes. If such a daemon hangs, it could remove the others when
-/// it resumes. The others therefore leave its ring after the timeout for a silent node, and do not wait for the longer
-/// stall limit.
-fn is_survived(plan: &Plan, bounds: Bounds, alone: bool) -> bool {
-    let limit = match plan.fault {
-        NodeFault::None => NEVER,
-        NodeFault::Cut(_) | NodeFault::Partial { .. } | NodeFault::Freeze | NodeFault::Blackout => {
-            nanos(bounds.survived(Cause::Silence))
-        }
-        NodeFault::Stall if alone => nanos(bounds.survived(Cause::Silence)),
-        NodeFault::Stall => nanos(bounds.survived(Cause::Hang)),
-        _ => 0,
-    };
-    plan.second.is_none() && plan.lasts < limit
-}
-
-/// The contract's bound on the gap that a fault causes.
-fn gap_limit(fault: NodeFault, mut bounds: Bounds) -> GapLimit {
-    if let NodeFault::Latency(most, direction) = fault {
-        bounds.rotation += Duration::from_nanos(most) * if direction == Direction::Both { 2 } else { 1 };
-    }
-    let cause = match fault {
-        NodeFault::Crash => Cause::Crash,
-        NodeFault::Stall | NodeFault::Overload { .. } => Cause::Hang,
-        _ => Cause::Silence,
-    };
-    GapLimit { bounds, cause, is_loss: matches!(fault, NodeFault::Loss(..) | NodeFault::PeriodicLoss { .. }) }
 }

@@ -14,7 +14,7 @@ fn by_turns(nodes: usize, length: f64, overlap: f64) -> Scenario {
 /// blame the other one. It must: on a slow path, nodes that pause together keep each other only through that margin.
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
-fn all_nodes_are_together_within_the_timeout_and_2_s_after_the_last_pause() {
+fn pauses_by_turns_break_neither_safety_nor_convergence() {
     for (length, overlap) in [3.1, 3.6, 4.0, 4.7, 5.3, 6.2].into_iter().flat_map(|it| [(it, 0.4), (it, 1.3)]) {
         for (nodes, seed) in [3, 5].into_iter().flat_map(|nodes| (0..5).map(move |seed| (nodes, seed))) {
             let scenario = by_turns(nodes, length, overlap);

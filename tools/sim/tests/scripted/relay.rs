@@ -211,7 +211,7 @@ fn a_bad_member_in_the_chain_is_contained() {
             world.network.set_cut(0, 0, true);
             let plan = Plan { after: 1500 * MILLI, ..Plan::new(bad, fault, 20_000 * MILLI) };
             let outcome = Trial::prepare(&mut world, plan).and_then(|mut trial| {
-                assert!(trial.world.checker.relayed > 0 && trial.world.membership.containment.is_some());
+                assert!(trial.world.checker.relayed > 0 && trial.incident.is_some());
                 trial.inject();
                 trial.recover()
             });

@@ -139,6 +139,11 @@ impl MinorityFirst {
             config.members.contains(&host.id)
                 && hosts.iter().any(|other| !other.is_capable() && config.members.contains(&other.id))
         };
+        // Exception 3. The scenarios check that a node which reaches a peer needs no extension.
+        let grace_end = |resumed: u64| {
+            let pause = Duration::from_nanos(resumed.saturating_sub(host.paused_at));
+            resumed + nanos(self.bounds.resume(Duration::ZERO) + self.bounds.extension(pause))
+        };
         // Exception 5.
         let has_void_promises = |member: &Host| {
             let (ended, time) = match self.has_provider {
@@ -150,7 +155,7 @@ impl MinorityFirst {
         if ring.ring.seq >= majority.ring.seq
             || !ring.members.iter().any(|node| majority.members.contains(node))
             || checker.configs[earlier..].iter().any(is_classic)
-            || host.paused_until.is_some_and(|until| now < until + nanos(self.bounds.resume(Duration::ZERO)))
+            || host.paused_until.is_some_and(|until| now < grace_end(until))
             || hosts.iter().any(has_void_promises)
         {
             return Ok(());

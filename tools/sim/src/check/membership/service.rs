@@ -12,8 +12,6 @@ use crate::payload::Content;
 pub struct Service {
     /// The client.
     pub sender: u32,
-    /// The latest time at which a message finished reaching all healthy hosts.
-    completed: u64,
     /// The healthy hosts, and how many messages each has delivered.
     delivered: Vec<(usize, usize)>,
     /// When the client first tried to send each message.
@@ -31,14 +29,7 @@ impl Service {
     /// Creates the measurement for these hosts.
     pub fn new(healthy: &[usize]) -> Service {
         let delivered = healthy.iter().map(|host| (*host, 0)).collect();
-        Service {
-            sender: u32::MAX,
-            completed: 0,
-            delivered,
-            offered: Vec::new(),
-            latencies: Vec::new(),
-            stalls: Vec::new(),
-        }
+        Service { sender: u32::MAX, delivered, offered: Vec::new(), latencies: Vec::new(), stalls: Vec::new() }
     }
 
     /// Records the client's first attempt to send its next message.
@@ -61,7 +52,6 @@ impl Service {
         }
         let offered = self.offered[self.latencies.len()];
         self.latencies.push(now - offered);
-        self.completed = now;
         match self.stalls.last_mut() {
             _ if now - offered <= Service::STALL => {}
             Some(last) if offered <= last.end => last.end = now,
@@ -72,11 +62,6 @@ impl Service {
     /// The age of the oldest message that has not reached all healthy hosts.
     pub fn stall(&self, now: u64) -> u64 {
         self.offered.get(self.latencies.len()).map_or(0, |offered| now - offered)
-    }
-
-    /// For how long no message has reached all healthy hosts, although one is in transit.
-    pub fn gap(&self, now: u64) -> u64 {
-        self.stall(now).min(now - self.completed)
     }
 
     /// The percentage of all messages that took at most `limit`.
@@ -90,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overlapping_stalls_count_once_and_a_gap_begins_with_a_waiting_message() {
+    fn overlapping_stalls_count_once_and_a_stall_begins_with_a_waiting_message() {
         const SECOND: u64 = 1_000_000_000;
         let mut service = Service::new(&[0, 2]);
         [0, 1, 5].into_iter().for_each(|at| service.offer(at * SECOND));
@@ -99,7 +84,7 @@ mod tests {
         }
         assert_eq!(service.latencies, [2 * SECOND; 2]);
         assert_eq!(service.stalls.as_slice(), std::slice::from_ref(&(0..3 * SECOND)));
-        assert_eq!(service.gap(7 * SECOND), 2 * SECOND);
+        assert_eq!(service.stall(7 * SECOND), 2 * SECOND);
         assert_eq!([SECOND, 2 * SECOND].map(|limit| service.percent_within(limit)), [0, 66]);
     }
 }

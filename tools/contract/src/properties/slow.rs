@@ -1,4 +1,5 @@
-//! The property "tolerance": a slow cluster loses no member, no quorum and no last link, however long it lasts.
+//! A slow cluster loses no member, no quorum and no last link, however long it lasts. That is the part of the property
+//! "tolerance" which also holds outside the fault model.
 //!
 //! This check needs no run of corosync, whose model in the simulator shares evensong's code and so can share its
 //! faults.
