@@ -28,6 +28,8 @@ pub struct QuorumRule {
     /// The members of this node's ring if that ring is quorate, and an empty list if it is not. `None` means that there
     /// is no quorum provider.
     pub quorate_members: Option<Vec<NodeId>>,
+    /// Whether the provider's count gives this node's ring quorum, even if that is suspended.
+    pub has_votes: bool,
 }
 
 impl QuorumRule {
@@ -69,6 +71,11 @@ impl QuorumRule {
     /// Whether these nodes are certain to be quorate without the help of a device, a tie-breaker or `two_node`.
     pub(crate) fn is_majority(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
         self.total > 0 && self.sum(nodes) >= self.unaided.into()
+    }
+
+    /// Whether these nodes could be quorate, but not by their own votes or a tie-breaker.
+    pub(crate) fn depends_on_device(&self, nodes: &[NodeId]) -> bool {
+        self.tie_holders.is_none() && self.could_be_quorate(nodes) && !self.is_majority(nodes.iter().copied())
     }
 
     /// Whether these nodes are a majority, or are certain to win a tie.

@@ -39,7 +39,8 @@ pub enum Fault {
         /// The time until the ring goes on without them.
         remaining: Span,
     },
-    /// The ring has enough votes, but withholds quorum for this time, because absent nodes may count on one of them.
+    /// The ring has enough votes, but withholds quorum for this time, because absent nodes may count on one of them,
+    /// or be about to return.
     Withheld(Span),
     /// The token circulates, but this member keeps missing a frame.
     NotReceiving {
@@ -131,7 +132,7 @@ impl Fault {
                 "If a daemon has crashed there, restart it: the ring keeps quorum until the wait ends",
             ),
             Fault::Withheld(remaining) => (
-                format!("withheld for {} s more, because an absent node may still count on a vote of this ring", seconds(*remaining)),
+                format!("withheld for {} s more, because an absent node may be about to return, or still count on a vote of this ring", seconds(*remaining)),
                 "No action is needed: the wait ends by itself, or as soon as all nodes have joined",
             ),
             Fault::Unresponsive { nodes: silent, remaining } => (

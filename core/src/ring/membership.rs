@@ -248,6 +248,7 @@ impl Membership {
         }
         self.admission.discovery.on_rule(&rule, env);
         self.rule = rule;
+        self.follow_votes(env.now);
         self.update_protection();
     }
 

@@ -53,11 +53,11 @@ pub fn stalled(duration: Span, culprit: Option<(NodeId, (u32, Span))>) -> String
 }
 
 /// The line for a ring that must withhold quorum for `time`, because its members have promised absent nodes not to be
-/// quorate without them.
+/// quorate without them, or wait for them after an outage.
 pub fn owed(time: Span) -> String {
     format!(
-        "Withholding quorum for {} ms, or until all nodes have joined: an absent node may still count on a vote of \
-         this ring, for example from before a restart",
+        "Withholding quorum for {} ms, or until all nodes have joined: an absent node may be about to return, \
+         or still count on a vote of this ring",
         time.as_millis()
     )
 }

@@ -19,11 +19,13 @@ mod discovery;
 mod merging;
 mod reprieve;
 mod rescue;
+pub mod reunion;
 mod selection;
 
 use evensong_proto::ids::NodeId;
 
 use self::discovery::Discovery;
+use self::reunion::Reunion;
 use crate::ring::timer::Timer;
 use crate::time::Instant;
 
@@ -60,6 +62,7 @@ pub struct Admission {
     /// Whether this daemon has been on a ring with other nodes.
     has_merged: bool,
     pub discovery: Discovery,
+    pub reunion: Reunion,
     /// The `config_version` that a foreign ring with a majority has reported, if it is higher than this daemon's own.
     /// It is recorded only while `has_merged` is false.
     pub newer_config: Option<u64>,

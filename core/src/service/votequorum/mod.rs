@@ -127,6 +127,7 @@ impl Votequorum {
             } else {
                 Vec::new()
             }),
+            has_votes: self.state.quorate,
         }
     }
 

@@ -101,7 +101,7 @@ impl Peers {
     /// The length of a node's probation. The members of a ring join together, so the shortest probation among them
     /// applies. Unless this node's ring is a majority with quorum (`is_strict`), the length is at most `SHORT_WAIT`.
     fn wait(&self, node: NodeId, now: Instant) -> Span {
-        let own = self[node].budget.wait(now);
+        let own = if now < self.lenient_until { Span::ZERO } else { self[node].budget.wait(now) };
         let least = self[node].candidacy.members.iter().map(|other| self[*other].budget.wait(now)).fold(own, Span::min);
         least.min(if self.is_strict { own } else { SHORT_WAIT })
     }

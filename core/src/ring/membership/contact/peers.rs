@@ -34,6 +34,8 @@ pub struct Peers {
     /// Whether this node's ring is a majority with quorum. Only such a ring imposes the long probation on a node that
     /// has used up its stall budget.
     pub is_strict: bool,
+    /// Until this time there is no probation, because the ring withholds quorum for absent nodes.
+    pub lenient_until: Instant,
 }
 
 impl Index<NodeId> for Peers {

@@ -72,6 +72,11 @@ impl Leases {
         }
     }
 
+    /// See [`Suspension::withhold`](super::Suspension::withhold).
+    pub fn withhold(&mut self, until: Option<Instant>) {
+        self.suspension.withhold(until);
+    }
+
     /// Whether this node must tell its clients that it is not quorate.
     #[inline]
     pub fn suspends_quorum(&self) -> bool {

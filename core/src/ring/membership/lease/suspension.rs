@@ -12,8 +12,10 @@ use crate::time::{Instant, Span};
 pub struct Suspension {
     /// Whether this node's lease has expired, and the next ring has not formed in time.
     stepped_down: bool,
-    /// The time until which quorum on the installed ring would break a promise.
+    /// The time until which quorum on the installed ring would break a promise, or leave a former member behind.
     owed_until: Option<Instant>,
+    /// Whether such a time will begin when the ring has the votes.
+    is_pending: bool,
     /// Expires at that time. It starts only once the ring has synchronized.
     timer: Timer,
     /// Whether it has expired, and the members have yet to be told.
@@ -23,7 +25,7 @@ pub struct Suspension {
 impl Suspension {
     #[inline]
     pub fn is_active(&self) -> bool {
-        self.stepped_down || self.owed_until.is_some()
+        self.stepped_down || self.owed_until.is_some() || self.is_pending
     }
 
     pub fn owed_until(&self) -> Option<Instant> {
@@ -42,6 +44,12 @@ impl Suspension {
     /// A ring was installed that must withhold quorum for the time `owes`.
     pub fn on_install(&mut self, owes: Span, now: Instant) {
         *self = Suspension { owed_until: (owes > Span::ZERO).then(|| now + owes), ..Suspension::default() };
+    }
+
+    /// Makes a ring that has synchronized withhold quorum, until a time that may not be known yet.
+    pub fn withhold(&mut self, until: Option<Instant>) {
+        (self.owed_until, self.is_pending) = (until, until.is_none());
+        self.on_synchronized();
     }
 
     /// Called when the new ring has synchronized. The ring has now computed its own quorum state, which depends on no

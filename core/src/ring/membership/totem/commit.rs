@@ -17,6 +17,7 @@ use crate::observation::{Departure, Observation};
 use crate::output::{LogLevel, Output};
 use crate::ring::env::{log, Call, Env, Outputs};
 use crate::ring::membership::admission::candidacy::INTEREST;
+use crate::ring::membership::admission::reunion::REUNION;
 use crate::ring::membership::cause::Cause;
 use crate::ring::membership::contact::peers::Peer;
 use crate::ring::membership::contact::stall::{StallClock, UNCHARGED};
@@ -111,7 +112,8 @@ impl Membership {
     ) -> Option<Transition> {
         token.addrs.get(token.memb_index as usize).filter(|node| **node == call.env.me && !call.installing)?;
         self.adopt(token.ring, &token.addrs, permit, call);
-        let owed = (!self.extends_quorum(&token.addrs)).then(|| self.monitor.leases.owed());
+        let owed = self.monitor.leases.owed().max(self.reunion_wait(&token.addrs, call.env.now));
+        let owed = (!self.extends_quorum(&token.addrs)).then_some(owed);
         self.negotiation.sign(&mut token, call.env.own_terms(), self.exchange.incarnation, owed);
         self.origin(call).sign(&mut token);
         if !self.is_closed() {
@@ -216,11 +218,13 @@ impl Membership {
         ]
     }
 
-    /// Suspends quorum for as long as the installed ring would break a promise (`owed`). Ends the leases if the ring is
+    /// Suspends quorum for as long as the installed ring must withhold it (`owed`). Ends the leases if the ring is
     /// classic or has only this node.
     fn install_leases(&mut self, env: &Env, outputs: &mut Outputs) {
         let (owed, is_alone) = (self.monitor.leases.owed(), self.members.len() == 1);
         self.monitor.leases.on_install(is_alone, env.now);
+        self.admission.reunion.on_install(owed > Span::ZERO);
+        self.peers.lenient_until = env.now + owed.min(REUNION);
         self.monitor.leases.record(env.now, outputs);
         if owed > Span::ZERO && self.rule.quorate_members.is_some() && self.rule.could_be_quorate(&self.members) {
             log(outputs, LogLevel::Notice, notices::owed(owed));
@@ -258,6 +262,7 @@ impl Membership {
         let stall = env.now.since(self.monitor.stalls.progress()) - UNCHARGED;
         for (node, member) in former {
             if member.has_exited() {
+                self.admission.reunion.forget(node);
                 continue;
             }
             // Polling continues while merge-detects of the node arrive, but none do if IP multicast has stopped

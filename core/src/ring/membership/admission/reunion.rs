@@ -1,0 +1,81 @@
+//! After an outage, the first quorate ring waits for the other members of the last one.
+//!
+//! When a switch comes back, the nodes find each other at different times. Pacemaker fences a former member that a
+//! quorate ring lacks for a moment. A ring without quorum has no service to protect, so it withholds quorum once for
+//! those members, and admits them without probation meanwhile. A ring that replaces lost votes still has its quorum,
+//! and an operator's override ends any withholding, so neither waits.
+
+use evensong_proto::ids::NodeId;
+
+use crate::ring::membership::totem::state::State;
+use crate::ring::membership::Membership;
+use crate::time::{Instant, Span};
+use crate::wire::status::flag;
+
+/// The wait, counted from the contact that completes the votes. A path may be repaired 0.5 s after the others, its link
+/// comes up within `SEARCH_INTERVAL`, and an admission takes a few `PERIOD`s. None of these follows a timeout, and the
+/// sum must fit into the 3 s that the contract allows for a return.
+pub const REUNION: Span = Span::from_millis(1800);
+
+/// What this node remembers of its last quorate ring.
+#[derive(Debug, Default)]
+pub struct Reunion {
+    /// The members, except those whose daemon is known to have ended.
+    former: Vec<NodeId>,
+    /// The end of the wait, once it has begun.
+    until: Option<Instant>,
+}
+
+impl Reunion {
+    pub fn forget(&mut self, node: NodeId) {
+        self.former.retain(|former| *former != node);
+    }
+
+    /// A ring was installed. Unless it `withholds` quorum, the next one that could have it may wait again.
+    pub fn on_install(&mut self, withholds: bool) {
+        self.until.take_if(|_| !withholds);
+    }
+
+    fn lacks_former(&self, members: &[NodeId]) -> bool {
+        self.former.iter().any(|node| !members.contains(node))
+    }
+}
+
+impl Membership {
+    /// For how long a ring of these `members`, to which this node commits, must withhold quorum.
+    pub(in crate::ring) fn reunion_wait(&mut self, members: &[NodeId], now: Instant) -> Span {
+        let others = || members.iter().map(|node| &self.peers[*node].candidacy);
+        let reunion = &mut self.admission.reunion;
+        if others().any(|it| it.says(flag::QUORATE, now)) {
+            reunion.former.clear();
+        }
+        if !self.rule.lacks_quorum() || !self.rule.could_be_quorate(members) || !reunion.lacks_former(members) {
+            return Span::ZERO;
+        }
+        // A node that joins a majority leaves the wait to its members, or each newcomer would prolong it.
+        if !self.admission.is_protected && !others().any(|it| it.says(flag::PROTECTED, now)) {
+            let contact = others().filter_map(|it| it.answering(now)).min().unwrap_or_default();
+            reunion.until.get_or_insert(now + (REUNION - contact));
+        }
+        reunion.until.map_or(Span::ZERO, |until| until.since(now))
+    }
+
+    /// Follows the quorum rule. The vote of a quorum device can make a ring quorate without any merge, so a ring that
+    /// lacks only that vote suspends quorum in advance, and waits from when it arrives.
+    pub(in crate::ring) fn follow_votes(&mut self, now: Instant) {
+        let (rule, reunion) = (&self.rule, &mut self.admission.reunion);
+        if let Some(former) = rule.quorate_members.clone().filter(|_| rule.has_quorum()) {
+            *reunion = Reunion { former, until: None };
+        }
+        let is_open = self.state == State::Settled && self.negotiation.is_leased && reunion.until.is_none();
+        if is_open
+            && rule.lacks_quorum()
+            && rule.depends_on_device(&self.members)
+            && reunion.lacks_former(&self.members)
+        {
+            reunion.until = rule.has_votes.then(|| now + REUNION);
+            self.monitor.leases.withhold(reunion.until);
+            self.peers.lenient_until = reunion.until.unwrap_or_default();
+        }
+    }
+}
