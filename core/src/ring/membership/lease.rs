@@ -410,6 +410,11 @@ impl Leases {
         }
     }
 
+    /// No member counts as silent before this time. That extends no promise, but lets answers earn new ones.
+    pub fn postpone_silence(&mut self, until: Instant) {
+        self.members.values_mut().for_each(|member| member.term = member.term.max(until));
+    }
+
     /// Rejects a member. Returns whether it was still active.
     pub fn reject(&mut self, node: NodeId, cause: Cause, now: Instant) -> bool {
         self.update();

@@ -214,14 +214,18 @@ impl Monitor {
     /// Whether this node has just resumed from a pause, and a member has gone on without it meanwhile. Lapsed promises
     /// alone do not prove that: the members may have been paused too, and candidates may keep up the lease.
     pub fn was_removed_in_pause(&self, now: Instant) -> bool {
-        let has_gone_on = |member: &Member| matches!(member.rejected, Some(Cause::MovedOn | Cause::RejectsThisNode));
-        let is_recent = self.resumed.zip(self.leases.terms).is_some_and(|(at, terms)| now < at + terms.round());
-        is_recent && self.leases.all().any(|(_, member)| has_gone_on(member))
+        self.resumed.zip(self.leases.terms).is_some_and(|(at, terms)| now < at + terms.round()) && self.is_left_behind()
+    }
+
+    /// Whether a member has gone on without this node.
+    fn is_left_behind(&self) -> bool {
+        self.leases.all().any(|(_, member)| matches!(member.rejected, Some(Cause::MovedOn | Cause::RejectsThisNode)))
     }
 
     /// Gives the members time to answer if this node has not run for a while.
     pub fn notice_pause(&mut self, peers: &Peers, rule: &QuorumRule, &Env { me, now, .. }: &Env) {
-        let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };
+        let pause = self.pacer.pause(now);
+        let Some(terms) = self.leases.terms.filter(|terms| pause > terms.margin()) else { return };
         let round_trip =
             self.leases.all().map(|(node, _)| peers[node].contact.round_trip.latest()).min().unwrap_or_default();
         // Frames have queued up during the pause. Extra time to read them is granted only if all members' promises to
@@ -240,6 +244,14 @@ impl Monitor {
             };
         }
         self.pacer.resume(grace, now);
+        // The other machines may have paused too. The last of them may resume a third of the timeout later, and must
+        // then read its frames. After a shorter pause the leases leave time for that, and an extension would only keep
+        // a cut-off node quorate beyond the margin of sbd.
+        if pause >= terms.timeout / 2 {
+            self.pacer.allow_extension(now + terms.timeout / 3 + READING_MAX + terms.margin() * 2, now);
+            // The token may be lost meanwhile. As on corosync, members that answer get a round to pass it on.
+            self.leases.postpone_silence(now + terms.round());
+        }
         self.leases.excuse_all(now);
         self.stalls.observe(true, now);
     }
@@ -268,7 +280,7 @@ impl Monitor {
         if poll == Poll::Due {
             self.observe(terms, scene);
         }
-        if let Some(until) = self.pacer.grace(now) {
+        if let Some(until) = self.pacer.grace(!self.is_left_behind(), now) {
             self.pacer.set_deadline(Some(until));
             return (poll, None);
         }

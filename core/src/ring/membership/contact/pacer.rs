@@ -16,6 +16,8 @@ pub struct Pacer {
     deadline: Timer,
     /// After a pause, nothing expires until the members have had time to answer.
     grace: Option<Instant>,
+    /// After a long pause, the grace period can be extended until this time.
+    extension: Option<Instant>,
     jitter: Jitter,
 }
 
@@ -57,9 +59,9 @@ impl Pacer {
         self.next_poll = until;
     }
 
-    /// Whether a timer is overdue by more than `margin`, which means that this node has been paused.
-    pub fn was_paused(&self, margin: Span, now: Instant) -> bool {
-        self.next_timer().deadline().is_some_and(|due| now.since(due) > margin)
+    /// By how much a timer is overdue. This node has been paused for at least that long.
+    pub fn pause(&self, now: Instant) -> Span {
+        now.since(self.next_timer().deadline().unwrap_or(now))
     }
 
     /// Starts a grace period after a pause. A pause that interrupted a grace period gets no new one, because an
@@ -71,16 +73,21 @@ impl Pacer {
         self.check.set(now);
     }
 
+    /// Lets the grace period be extended until this time, unless the pause has got none.
+    pub fn allow_extension(&mut self, until: Instant, now: Instant) {
+        self.extension = self.grace.filter(|grace| *grace > now).and(Some(until));
+    }
+
     /// The token has renewed the lease, so the next pause gets a grace period of its own.
     #[inline]
     pub fn end_grace(&mut self) {
-        self.grace = None;
+        (self.grace, self.extension) = (None, None);
     }
 
     /// The end of the grace period, while it lasts.
-    pub fn grace(&mut self, now: Instant) -> Option<Instant> {
+    pub fn grace(&mut self, may_extend: bool, now: Instant) -> Option<Instant> {
         self.grace.take_if(|until| *until <= now);
-        self.grace
+        self.grace.or(self.extension.filter(|until| may_extend && *until > now))
     }
 
     pub fn next_timer(&self) -> Timer {
@@ -106,9 +113,9 @@ mod tests {
         // one anyway.
         pacer.check_at(Instant(900));
         pacer.resume(grace, Instant(7000));
-        assert_eq!(pacer.grace(Instant(7000)), Some(Instant(7100)));
+        assert_eq!(pacer.grace(true, Instant(7000)), Some(Instant(7100)));
         pacer.check_at(Instant(7040));
         pacer.resume(grace, Instant(9000));
-        assert_eq!(pacer.grace(Instant(9000)), None);
+        assert_eq!(pacer.grace(true, Instant(9000)), None);
     }
 }
