@@ -88,3 +88,16 @@ fn a_waiting_candidate_causes_no_statuses_to_a_member_that_has_left() {
     let sent_to = |node| scenario.world.trace.lines().any(|line| line.contains(&format!("1: -> to {node}: status")));
     assert_eq!([2, 3].map(sent_to), [true, false]);
 }
+
+/// Node 3 does not hear that node 1 has given up the merge, and keeps inviting node 5.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn a_guest_does_not_follow_the_repeated_invitation_of_a_failed_merge() {
+    for (run, restart) in (0..).zip(["stop 5 for 2", "kill 5 for 0.1"]) {
+        let text = format!("nodes 5\nat 0: cut 1 - 3\nat 13: {restart}\nend at 30");
+        let scenario = evensong_contract::parse(&text).expect("it is valid");
+        let history = Player::default().play(&scenario, evensong_contract::Engine::Evensong, run);
+        let alone = history.records[4].views.iter().filter(|view| view.members.len() == 1).count();
+        assert!((1..=3).contains(&alone), "{history}");
+    }
+}

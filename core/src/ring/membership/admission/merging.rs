@@ -213,9 +213,11 @@ impl Membership {
         let Env { me, now, .. } = *call.env;
         let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
         let is_invited = mark.has(flag::MERGES) && join.proc.contains(&me);
-        // The other hosts keep repeating the invitation for a while if one of them has failed.
-        let mut invited = self.peers[join.from].candidacy.members.iter().filter(|node| join.proc.contains(node));
-        let is_possible = invited.all(|node| self.members.contains(node) || self.peers.is_in_contact(*node, now));
+        // Only the proposer's join counts. A host that no longer hears the proposer keeps repeating a failed merge.
+        let ring = self.peers[join.from].candidacy.members.iter().copied();
+        let mut inviting = ring.filter(|node| join.proc.contains(node) && !self.members.contains(node));
+        let is_possible =
+            inviting.next() == Some(join.from) && inviting.all(|node| self.peers.is_in_contact(node, now));
         let accepts = is_invited
             && is_possible
             && self.is_available()
