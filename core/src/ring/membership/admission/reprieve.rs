@@ -18,6 +18,7 @@ use crate::ring::membership::lease::Member;
 use crate::ring::membership::totem::state::State;
 use crate::ring::membership::Membership;
 use crate::time::Instant;
+use crate::wire::status::flag;
 
 /// A reprieve that is running.
 #[derive(Debug)]
@@ -44,7 +45,9 @@ impl Membership {
         } else {
             let awaited = leases.nodes(|member| matches!(member.rejected, Some(Cause::Ended | Cause::Reported(_))));
             let lapses = awaited.iter().filter_map(|node| leases.get(*node)).map(|it| leases.lapses_at(it, terms));
-            let would_suffice = self.rule.could_be_quorate(&[&remaining[..], &awaited].concat());
+            // A successor that has quorum without this node will not take its old place.
+            let would_suffice = self.rule.could_be_quorate(&[&remaining[..], &awaited].concat())
+                && !awaited.iter().any(|node| self.peers[*node].candidacy.says(flag::QUORATE, now));
             Reprieve { until: lapses.chain(leases.expiry(me, &self.rule)).min().filter(|_| would_suffice)?, awaited }
         };
         (reprieve.until > now && !reprieve.awaited.is_empty()).then_some(reprieve)
