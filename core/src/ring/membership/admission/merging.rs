@@ -312,9 +312,7 @@ impl Membership {
         if let Some(terms) = self.exchange_terms(env) {
             self.peers.defer_lossy(&self.members, &self.rule, terms, now);
         }
-        let is_stalled =
-            self.members.len() > 1 && self.admission.merge.is_none() && self.monitor.stalls.is_stalled(now);
-        for node in self.peers.take_due(self.members.len(), self.peers.host(rank, now), is_stalled, now) {
+        for node in self.peers.take_due(self.members.len(), self.peers.host(rank, now), now) {
             self.request_status(node, call);
         }
         if self.rescue_awaits_promises(env) {

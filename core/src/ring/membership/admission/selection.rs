@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use evensong_proto::ids::NodeId;
 
-use super::candidacy::{Candidacy, Rank, GAP, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
+use super::candidacy::{Candidacy, Rank, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
 use super::merging::union;
 use crate::config::SEARCH_INTERVAL;
 use crate::health::Fault;
@@ -26,9 +26,8 @@ const COMPANION_WAIT: Span = Span(SEARCH_INTERVAL.0 + PERIOD.0);
 
 impl Peers {
     /// Returns the foreign nodes that are due for a status request. `members` is the size of this node's ring. The
-    /// representative of the host ring (`host`) is always due, because it needs this node's latest status. See
-    /// `yields_to_a_stall` for `is_stalled`.
-    pub fn take_due(&mut self, members: usize, host: Option<NodeId>, is_stalled: bool, now: Instant) -> Vec<NodeId> {
+    /// representative of the host ring (`host`) is always due, because it needs this node's latest status.
+    pub fn take_due(&mut self, members: usize, host: Option<NodeId>, now: Instant) -> Vec<NodeId> {
         let mut polled = self.nodes(|_, it| it.is_polled(now));
         // Estimate the number of polling pairs: each node outside the largest ring exchanges statuses with all others.
         let largest = polled.iter().map(|node| self[*node].candidacy.members.len()).fold(members, usize::max);
@@ -36,7 +35,7 @@ impl Peers {
         let periods = (pairs as u64 / FULL_RATE_PAIRS).clamp(1, PERIODS_MAX);
         polled.retain(|node| {
             let peer = self.entry(*node);
-            let waits = peer.contact.is_busy(now) || yields_to_a_stall(peer, is_stalled, now);
+            let waits = peer.contact.is_busy(now);
             // News of a ring releases a promise, so it does not wait.
             (peer.candidacy.take_turn(periods, peer.contact.sent, now) || host == Some(*node))
                 && (std::mem::take(&mut peer.awaits_news) || !waits)
@@ -208,59 +207,5 @@ impl Peers {
             guests.extend(self.fits(node, &guests, now).then_some(node));
         }
         guests
-    }
-}
-
-/// Whether a request to a foreign node is left out because this node's ring `is_stalled`, or the other ring is. The
-/// cause may be a limited packet rate, and the stalled ring then needs the room. It therefore sends no requests while
-/// the other node's requests keep up the contact. That node spaces them as the path demands, but not so far that the
-/// contact would break, since a rescue may need it.
-fn yields_to_a_stall(Peer { contact, candidacy, .. }: &Peer, is_stalled: bool, now: Instant) -> bool {
-    // A request echoes the reply to the one before it, so the stamp gets a little over two periods old.
-    let is_asking = contact.answered > contact.replied && now.since(contact.answered) < PERIOD * 9 / 4;
-    let has_just_sent = contact.sent.is_some_and(|sent| now.since(sent) < contact.spacing().min(GAP - PERIOD));
-    is_stalled && is_asking || candidacy.says(flag::STALLED, now) && has_just_sent
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::wire::status::Status;
-
-    const NODE: NodeId = NodeId(2);
-    const TERMS: Terms = Terms { timeout: Span::from_millis(8000), stall_limit: Span::from_millis(8000) };
-
-    fn at(ms: u64) -> Instant {
-        Instant(0) + Span::from_millis(ms)
-    }
-
-    /// A foreign node with these `flags`, whose request has just echoed the status that this node sent at 1 s.
-    fn asking(flags: u16) -> Peers {
-        let mut peers = Peers::default();
-        let Peer { contact, candidacy, .. } = peers.entry(NODE);
-        (contact.sent, contact.answered) = (Some(at(1000)), at(1000));
-        candidacy.poll_until(at(9000));
-        candidacy.on_answer(false, contact, TERMS, at(1000));
-        candidacy.on_status(Status { flags, members: vec![NODE], ..Status::default() }, &[], at(1000));
-        peers
-    }
-
-    #[test]
-    fn a_stalled_ring_asks_a_candidate_only_before_their_contact_would_break() {
-        let is_due = |is_stalled, ms| asking(0).take_due(2, None, is_stalled, at(ms)) == [NODE];
-        assert_eq!([is_due(false, 1200), is_due(true, 1400), is_due(true, 1500)], [true, false, true]);
-    }
-
-    #[test]
-    fn a_candidate_spaces_its_requests_only_to_a_stalled_ring_behind_a_limit() {
-        let is_due = |flags, is_limited, ms| {
-            let mut peers = asking(flags);
-            if is_limited {
-                peers.entry(NODE).contact.slow_down(TERMS, at(1000));
-            }
-            peers.take_due(1, None, false, at(ms)) == [NODE]
-        };
-        assert_eq!([1200, 1400].map(|ms| is_due(flag::STALLED, true, ms)), [false, true]);
-        assert!(is_due(0, true, 1200) && is_due(flag::STALLED, false, 1200));
     }
 }
