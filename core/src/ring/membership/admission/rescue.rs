@@ -41,7 +41,7 @@ impl Membership {
         let is_free = |node: &NodeId| {
             !self.watches(*node) && (is_viable || !self.peers[*node].candidacy.says(flag::QUORATE, env.now))
         };
-        let guests = candidates.into_iter().filter(|node| is_free(node) && !self.leaves_to_a_rival(*node, env));
+        let guests = candidates.into_iter().filter(is_free);
         let members = union(&Vec::from_iter(guests), &hosts);
         // After the threshold has been lowered, only former members are known not to raise it again.
         let keeps_threshold = self.rule.counts_absent_nodes() || members.iter().all(|node| self.members.contains(node));
@@ -59,22 +59,6 @@ impl Membership {
         let awaits_companion = keeps_rings_whole && !companions.all(|node| members.contains(node));
         (hosts.first() == Some(&env.me) && suffices && !awaits_former && !awaits_companion)
             .then(|| self.propose_merge(members, env))
-    }
-
-    /// Whether a `candidate` is left to a rejected member, because this node's own port seems to be at fault. When a
-    /// ring of two nodes splits although packets still pass, both try a rescue with the same candidate. If the one
-    /// whose path to it keeps losing won, the new ring would stall like the old one, and keep the healthy node out.
-    ///
-    /// Rank cannot decide this, because the faulty node ranks higher whenever it has the lower ID. `rivals_come_first`
-    /// uses rank for another question: whether the last try may interrupt a merge that the other side has begun.
-    fn leaves_to_a_rival(&self, candidate: NodeId, &Env { me, now, .. }: &Env) -> bool {
-        let (leases, peer) = (&self.monitor.leases, &self.peers[candidate]);
-        let Some(terms) = leases.terms.filter(|terms| peer.contact.keeps_losing(*terms)) else { return false };
-        let is_heard =
-            |rival: NodeId| self.peers[rival].contact.heard.is_some_and(|at| now.since(at) < terms.timeout / 2);
-        let can_take_it = |rival: NodeId| peer.candidacy.reaches(rival) && self.rule.is_majority([rival, candidate]);
-        let mut rivals = leases.nodes(|it| it.rejected.is_some() && !it.has_exited()).into_iter();
-        self.remaining(me) == [me] && rivals.any(|rival| rival != candidate && is_heard(rival) && can_take_it(rival))
     }
 
     /// Tries a rescue once more when the members have agreed on a ring without a majority. Unless former members have
