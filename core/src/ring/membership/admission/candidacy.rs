@@ -97,11 +97,6 @@ impl Candidacy {
             .map(|(since, _)| now.since(since))
     }
 
-    /// Whether the node is in contact, or its last answer is less than `time` old.
-    pub fn has_answered_within(&self, time: Span, now: Instant) -> bool {
-        self.contact(now).is_some() || self.contact.is_some_and(|(_, last)| now.since(last) < time)
-    }
-
     /// For how long the node has been answering, short gaps included; `None` without contact.
     pub fn answering(&self, now: Instant) -> Option<Span> {
         self.contact(now).map(|_| now.since(self.awoke))

@@ -188,14 +188,6 @@ impl Membership {
         MERGE_TIMEOUT + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2
     }
 
-    /// For how long a node of a merge may be silent, if that is longer than its contact lasts. On a narrow path the
-    /// joins displace the status frames, so it gets the time of the whole merge. The host ring is stalled meanwhile,
-    /// which the failure timeout must bound. A rescue cannot wait at all, because the lease is running out.
-    fn merge_patience(&self, members: &[NodeId], env: &Env) -> Span {
-        let terms = self.exchange_terms(env).filter(|_| !self.monitor.leases.has_rejected());
-        terms.map_or(Span::ZERO, |terms| self.merge_timeout(members, env).min(terms.timeout / 2))
-    }
-
     /// Starts to form a merged ring. Only its proposer has a `deadline`.
     fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, env: &Env) -> &mut Merge {
         let Env { me, now, .. } = *env;
@@ -322,9 +314,8 @@ impl Membership {
             deadline.filter(|at| *at > now).inspect(|at| self.admission.timer.hasten(*at));
             let is_late =
                 self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + OUTSIDE_TIMEOUT);
-            let patience = self.merge_patience(members, env);
-            let is_heard = |node: &NodeId| self.peers[*node].candidacy.has_answered_within(patience, now);
-            let are_all_heard = members.iter().all(|node| self.shares_ring(*node) || is_heard(node));
+            let are_all_heard =
+                members.iter().all(|node| self.shares_ring(*node) || self.peers.is_in_contact(*node, now));
             return (is_late || !are_all_heard).then(|| {
                 self.abort_merge(env);
                 Demand::Gather
