@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use evensong_proto::ids::NodeId;
 
-use super::candidacy::{Candidacy, Rank, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
+use super::candidacy::{Candidacy, Rank, OUTSIDE_TIMEOUT, PERIOD};
 use super::merging::union;
 use crate::config::SEARCH_INTERVAL;
 use crate::health::Fault;
 use crate::ring::membership::contact::budget::SHORT_WAIT;
-use crate::ring::membership::contact::peers::{Peer, Peers};
+use crate::ring::membership::contact::peers::Peers;
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
@@ -45,14 +45,6 @@ impl Peers {
 
     pub fn is_in_contact(&self, node: NodeId, now: Instant) -> bool {
         self[node].candidacy.contact(now).is_some()
-    }
-
-    /// Whether this node and a foreign one poll each other, so that merge-detects would only add to the load. On a slow
-    /// path, they do so long before an answer proves contact.
-    pub fn is_found(&self, node: NodeId, now: Instant) -> bool {
-        let Peer { candidacy, contact, .. } = &self[node];
-        let is_heard = contact.echo.stamp != 0 && now.since(contact.echo.arrived) <= INTEREST + contact.delay();
-        self.is_in_contact(node, now) || candidacy.is_polled(now) && is_heard
     }
 
     /// The representative of this node's host ring. That is the highest-ranking ring that ranks above this node's `own`

@@ -240,7 +240,7 @@ impl Membership {
         mark.inspect(|mark| mark.encode(&mut frame));
         let frame = Bytes::from(frame);
         let absent = call.env.absent(&self.members);
-        let is_found = |node: &NodeId| mark.is_some() && self.peers.is_found(*node, call.env.now);
+        let is_found = |node: &NodeId| mark.is_some() && self.peers.is_in_contact(*node, call.env.now);
         if absent.as_ref().is_some_and(|absent| !absent.is_empty() && absent.iter().all(is_found)) {
             return;
         }
