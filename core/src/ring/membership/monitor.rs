@@ -454,16 +454,11 @@ impl Monitor {
     fn record(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Record {
         let (now, Some(member)) = (scene.env.now, self.leases.get(node)) else { return Record::default() };
         let earliest_since = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
-        // A member that has answered rests for up to two ticks and is asked at the next, so the members last heard a
-        // silent node up to three ticks apart. Once one of them has followed its accuser, the others must follow too,
-        // or a further conflict could part them.
-        let patience =
-            terms.lease() / 2 - if self.has_follower(node, terms, now) { terms.ticks(3) } else { Span::ZERO };
         Record {
             is_guest: scene.is_guest(node),
             // A member is silent only if it has missed a request, because during short stalls a large ring polls only
             // the suspects.
-            is_silent: member.responses.is_missing() && self.leases.is_late(member, patience, now)
+            is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now)
                 || self.reports().any(|(_, by, accused)| accused == node && self.shares_side(by, terms, now)),
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             waits_for_many: self.suspects == 0 && member.flags & flag::WAITING_FOR_MANY != 0,
@@ -476,13 +471,6 @@ impl Monitor {
             is_joining: self.is_joining(member),
             juniority: member.since.since(earliest_since).0 / SAME_AGE.0,
         }
-    }
-
-    /// Whether two members have rejected `node`, and one of them has been in contact with this node during the stall.
-    /// The members of a minority that returns from a split have not, and so do not confirm each other.
-    fn has_follower(&self, node: NodeId, terms: Terms, now: Instant) -> bool {
-        let accusers = Vec::from_iter(self.reports().filter(|(_, _, accused)| *accused == node));
-        accusers.len() > 1 && accusers.iter().any(|(_, by, _)| by.responses.waited(now) < terms.lease() / 2)
     }
 
     /// This node and the active members other than `nodes`.

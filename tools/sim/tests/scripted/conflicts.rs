@@ -93,21 +93,6 @@ fn a_resumed_node_keeps_quorum_with_those_former_members_that_answer() {
     assert!(losers.contains(&3) && !losers.contains(&1), "{losers:?}");
 }
 
-/// Node 2 resumes and rejects node 1, which has paused meanwhile. Node 4 has missed node 1 for just long enough to
-/// follow, and node 3 for 0.2 s less. Then node 2 steps down, which leaves node 4 as the only accuser.
-#[test]
-#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
-fn a_member_follows_a_second_accuser_of_a_silent_node() {
-    let cluster = "nodes 4; auto_tie_breaker; transport udpu; token 2; failure_timeout 3; token_coefficient 0";
-    let steps = "at 0.041940108: pause 2 for 2.7; at 1.751042473: pause 1 for 2.7; end at 8";
-    let scenario = scenario(&format!("{cluster}; {steps}"));
-    let history = Player { holds_token_early: true, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
-    for (witness, companion) in [(3, 4), (4, 3)] {
-        let left = Vec::from_iter(history.records[witness - 1].departures.iter().map(|(_, node)| *node));
-        assert!(left.contains(&1) && !left.contains(&companion), "node {witness}: {left:?}");
-    }
-}
-
 /// Nodes 2 and 4 have not heard node 1 for the failure timeout, but node 3 has missed it for only a third of that.
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
