@@ -100,7 +100,7 @@ impl Engine {
         for peer in settings.peers.iter().filter(|peer| peer.node != self.local.node) {
             let kept = old.iter().position(|host| host.node == peer.node);
             let mut host = kept.map_or_else(|| Host::new(peer.node), |at| old.swap_remove(at));
-            host.configure(self.local.node, peer, &settings);
+            host.configure(peer, &settings);
             self.hosts.push(host);
         }
         self.hosts.sort_by_key(|host| host.node);

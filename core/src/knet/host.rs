@@ -106,14 +106,13 @@ impl Host {
     }
 
     /// Applies new settings. A link keeps its state unless its address changes.
-    pub fn configure(&mut self, local: NodeId, peer: &PeerSettings, all: &Settings) {
+    pub fn configure(&mut self, peer: &PeerSettings, all: &Settings) {
         let mut old = std::mem::take(&mut self.links);
         for &settings in &all.links {
             let Some(&address) = peer.addresses.get(usize::from(settings.number.0)) else { continue };
             let path = Path { node: self.node, link: settings.number };
             let kept = old.iter().position(|link| link.path == path && link.address == address);
-            let mut link =
-                kept.map_or_else(|| Link::new(local, path, address, settings, all), |at| old.swap_remove(at));
+            let mut link = kept.map_or_else(|| Link::new(path, address, settings, all), |at| old.swap_remove(at));
             link.settings = settings;
             self.links.push(link);
         }

@@ -3,8 +3,6 @@
 
 use std::net::IpAddr;
 
-use evensong_proto::ids::NodeId;
-
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
 use super::heartbeat::Heartbeat;
 use super::pings::Stamp;
@@ -60,14 +58,14 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub fn new(local: NodeId, path: Path, address: Option<IpAddr>, settings: LinkSettings, all: &Settings) -> Link {
+    pub fn new(path: Path, address: Option<IpAddr>, settings: LinkSettings, all: &Settings) -> Link {
         let mut link = Link {
             path,
             address,
             settings,
             heartbeat: Heartbeat::default(),
             quality: Quality::default(),
-            pmtu: Pmtu::new(local, path, address.is_some_and(|address| address.is_ipv6())),
+            pmtu: Pmtu::new(address.is_some_and(|address| address.is_ipv6())),
             counters: LinkCounters { down_count: 1, ..LinkCounters::default() },
             sent_large: false,
             verified: Instant(0),

@@ -2,13 +2,7 @@
 //!
 //! A search verifies the current MTU, then tries the MTU of the local route, and bisects if that fails. A probe counts
 //! as lost only if a later ping was answered, so an outage or a long queue does not lower the MTU.
-//!
-//! The links of a cluster come up together. If their periodic searches stayed in step, the burst would overflow a limit
-//! on the packet rate that libknet's traffic fits into. So each link has its own *phase* within the interval.
 
-use evensong_proto::ids::NodeId;
-
-use super::event::Path;
 use crate::time::{Instant, Span};
 
 /// The largest IP packet.
@@ -49,8 +43,6 @@ impl Search {
 /// The MTU of a link and the search for it.
 #[derive(Debug)]
 pub(super) struct Pmtu {
-    /// When the periodic search is due, in 65,536ths of the interval.
-    phase: u16,
     minimum: u32,
     mtu: u32,
     /// False if even the probes of the minimum MTU were lost, until a probe arrives again.
@@ -65,23 +57,9 @@ pub(super) struct Pmtu {
 }
 
 impl Pmtu {
-    /// The state for the `path` from the node `local`.
-    pub fn new(local: NodeId, path: Path, ipv6: bool) -> Pmtu {
+    pub fn new(ipv6: bool) -> Pmtu {
         let minimum = if ipv6 { 1280 } else { 576 };
-        // Each daemon's clock begins at its start, so the phases of different nodes are related only if these have
-        // started together. The steps then keep the searches between a node and up to four peers apart.
-        let parts = [(local.0 as u16, 28_443), (path.node.0 as u16, 5533), (path.link.0.into(), 15_471)];
-        let phase = parts.into_iter().fold(0, |sum: u16, (id, step)| sum.wrapping_add(id.wrapping_mul(step)));
-        Pmtu {
-            phase,
-            minimum,
-            mtu: minimum,
-            valid: true,
-            measured: false,
-            black_hole: None,
-            searched: None,
-            search: None,
-        }
+        Pmtu { minimum, mtu: minimum, valid: true, measured: false, black_hole: None, searched: None, search: None }
     }
 
     /// The MTU in use. `fixed` is `knet_mtu`, which overrides discovery.
@@ -133,16 +111,9 @@ impl Pmtu {
     pub fn deadline(&self, interval: Span, answered: Option<Instant>, wait: Span) -> Option<Instant> {
         match (self.search, self.searched) {
             (Some(Search { sent: Some(sent), .. }), _) => (answered >= Some(sent)).then(|| sent.after(wait)),
-            (None, Some(at)) if self.valid => Some(self.next_turn(at, interval.max(RETRY))),
-            (None, Some(at)) => Some(at.after(RETRY)),
+            (None, Some(at)) => Some(at.after(if self.valid { interval.max(RETRY) } else { RETRY })),
             _ => Some(Instant(0)),
         }
-    }
-
-    /// The first time after `at` that has this link's phase. It is at most one `interval` later.
-    fn next_turn(&self, at: Instant, Span(interval): Span) -> Instant {
-        let offset = (interval >> u16::BITS) * u64::from(self.phase);
-        at.after(Span(interval - at.0.saturating_add(offset) % interval))
     }
 
     /// Called at the deadline. Returns the size of the probe to send, or `None` if the search has ended.
@@ -205,30 +176,5 @@ impl Pmtu {
             good.midpoint(bad)
         };
         self.search = Some(Search { size, lost: 0, sent: None, verifying: false, ..search });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use evensong_proto::ids::LinkId;
-
-    use super::*;
-
-    #[test]
-    fn the_periodic_searches_of_nodes_that_start_together_are_seconds_apart() {
-        let (interval, ended) = (Span::from_millis(30_000), Instant(7_000_000_000));
-        let mut turns = [(1, 3), (2, 3), (3, 1), (3, 2)].map(|(local, peer)| {
-            let mut pmtu = Pmtu::new(NodeId(local), Path { node: NodeId(peer), link: LinkId(0) }, false);
-            let mut next_after = |end| {
-                pmtu.searched = Some(end);
-                pmtu.deadline(interval, None, Span::ZERO).expect("no probe is outstanding")
-            };
-            let first = next_after(ended);
-            assert!(ended < first && first <= ended + interval);
-            assert_eq!(next_after(first + Span::from_millis(5)), first + interval);
-            first
-        });
-        turns.sort();
-        assert!(turns.windows(2).all(|pair| pair[1].since(pair[0]) > Span::from_millis(2000)), "{turns:?}");
     }
 }
