@@ -19,7 +19,6 @@ mod notices;
 pub mod number;
 mod ordering;
 mod outbox;
-mod precedence;
 mod queue;
 mod rate_limit;
 mod relay;
@@ -46,7 +45,6 @@ use self::notices::RetransmitLog;
 use self::ordering::Ordering;
 pub use self::ordering::{Delivery, Event};
 use self::outbox::Outbox;
-use self::precedence::Precedence;
 use self::send_policy::SendPolicy;
 use self::token_sender::{Activity, TokenSender};
 use crate::config::{payload_limit, NodeConfig};
@@ -76,7 +74,6 @@ pub struct Ring<M> {
     ordering: Ordering<M>,
     outbox: Outbox,
     policy: SendPolicy,
-    precedence: Precedence,
     deferral: Deferral,
     hold: TokenHold,
     sender: TokenSender,
@@ -95,7 +92,6 @@ impl<M> Ring<M> {
             ordering: Ordering::new(&env),
             outbox: Outbox::new(payload_limit(config)),
             policy: SendPolicy::new(config.frame_size, &env),
-            precedence: Precedence::default(),
             deferral: Deferral::default(),
             hold: TokenHold::default(),
             sender: TokenSender::default(),
@@ -473,12 +469,11 @@ impl<M> Ring<M> {
         let last_aru = self.ordering.on_aru(token.aru, env);
         let backlog = self.ordering.backlog(&self.outbox);
         let frames = self.policy.allowance(&token, backlog, view, env);
-        let whole = Sent { frames, bytes: self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes) };
-        let has_messages = !self.outbox.regular.is_empty();
-        let limit = if has_messages { self.precedence.limit(whole, env.rotation_limit(), env.now) } else { whole };
+        // If client messages are waiting, retransmissions leave half of a byte budget to them.
+        let budget = self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
+        let limit = Sent { frames, bytes: if self.outbox.regular.is_empty() { budget } else { budget / 2 } };
         let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
-        let new = self.send_new(&mut token, frames, resent, outputs);
-        self.precedence.on_visit(has_messages && resent.frames > 0 && new == 0, self.env.now);
+        self.send_new(&mut token, frames, resent, outputs);
 
         let (env, sent, queue) = (&self.env, self.policy.sent().frames, &mut self.outbox.regular);
         queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));

@@ -221,6 +221,22 @@ fn a_bad_member_in_the_chain_is_contained() {
     assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
+/// The first host sends the trial's messages, and is the first to see the retransmit requests of the lossy last one.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn retransmissions_of_a_flood_do_not_starve_the_clients_of_a_lossy_nodes_successor() {
+    for (nodes, relays, size) in [(3, false, 1000), (7, false, 1000), (7, false, 20_000), (7, true, 20_000)] {
+        let mut options = flood(nodes, 20, relays);
+        options.programs = vec![Spec::sender(1, 1, FLOOD, size), Spec::reader(0, 1)];
+        options.totem.failure_timeout = Some(1000);
+        let mut world = World::new(options, 0);
+        world.network.set_cut(0, 0, true);
+        let plan =
+            Plan { after: 1500 * MILLI, ..Plan::new(nodes - 1, NodeFault::Loss(20, Direction::In), 20_000 * MILLI) };
+        assert_eq!(Trial::play(&mut world, plan), Ok(()), "{nodes} nodes, {size} bytes");
+    }
+}
+
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn two_rings_that_relay_find_each_other() {

@@ -136,43 +136,6 @@ fn delivery_resumes_soon_after_an_outage_that_follows_heavy_loss() {
     }
 }
 
-/// Node 3 is the first to see the retransmit requests of node 2. The bound is the contract's *F* + 2 s.
-#[test]
-#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
-fn retransmissions_for_a_lagging_member_do_not_starve_the_clients_of_its_successor() {
-    for timeouts in ["token 3", "token 30\nfailure_timeout 5"] {
-        let steps = "at 0: limit 2 to 25 packets/s\nend at 60";
-        let scenario = parse(&format!("nodes 7\n{timeouts}\n{steps}")).expect("it is valid");
-        let bound = scenario.cluster.failure() + Duration::from_secs(2);
-        for run in 0..RUNS {
-            let history = Player::default().play(&scenario, Engine::Evensong, run);
-            let sent = history.records[2].deliveries.iter().filter(|(_, sender)| *sender == 3).map(|(at, _)| *at);
-            let times = Vec::from_iter([Duration::ZERO].into_iter().chain(sent).chain([scenario.end()]));
-            let gap = times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).max();
-            assert!(gap.is_some_and(|gap| gap <= bound), "{timeouts:?}, run {run}: {gap:?}");
-        }
-    }
-}
-
-/// A stall of the whole ring can follow or interrupt the wait, so this test counts only the time in which the ring
-/// delivers for other senders, less its longest pause. A quarter of the token timeout would be 7.5 s.
-#[test]
-#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
-fn the_wait_behind_retransmissions_follows_a_shortened_failure_timeout() {
-    let scenario = parse("nodes 7\ntoken 30\nfailure_timeout 5\nat 0: limit 2 to 25 packets/s\nend at 60");
-    let scenario = scenario.expect("it is valid");
-    for seed in 0..RUNS.into() {
-        let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
-        let others = history.records[2].deliveries.split(|(_, sender)| *sender == 3);
-        let wait = |others: &[(Duration, usize)]| {
-            let pause = others.windows(2).map(|pair| pair[1].0 - pair[0].0).max()?;
-            Some(others.last()?.0 - others.first()?.0 - pause)
-        };
-        let longest = others.filter_map(wait).max();
-        assert!(longest.is_some_and(|it| it < scenario.cluster.failure()), "seed {seed}: {longest:?}");
-    }
-}
-
 /// The failure timeout is 27.8 s, about as with 16 nodes. Each step of a slow synchronization renews the promises, so
 /// its time adds to that timeout. Proxmox HA resets the healthy nodes after a gap of 50 s.
 #[test]
