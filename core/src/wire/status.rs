@@ -51,7 +51,8 @@ pub mod flag {
     pub const ACCUSES: u16 = 1 << 13;
     /// This join lists a merged ring. Without the flag, any additional nodes are members that its sender still has.
     pub const MERGES: u16 = 1 << 14;
-    /// The merged ring in this join has all members of the sender's quorate ring, so it will not withhold quorum.
+    /// The merged ring in this join has all members of the sender's quorate ring, so it will not withhold quorum. Only
+    /// release 0.5.0 reads this flag.
     pub const EXTENDS_QUORUM: u16 = 1 << 15;
 }
 

@@ -39,8 +39,6 @@ pub struct Merge {
     proposer: NodeId,
     /// When all nodes must have agreed. Only the proposer has this deadline; the other nodes wait longer.
     deadline: Option<Instant>,
-    /// Until when this node, as a guest, may wait for the members that it has left behind to release its promises.
-    releases_due: Instant,
 }
 
 /// This node's admission state, both as a member of a host ring and as a candidate.

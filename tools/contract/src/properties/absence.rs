@@ -51,7 +51,10 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
         let before = run.view_at(node, since).filter(|view| view.quorate)?;
         let after = run.view_at(node, loss.end).filter(|view| view.quorate)?;
         let newcomers = after.members - before.members;
-        let is_waiting = |newcomer: usize| run.view_at(newcomer, since).is_none_or(|view| !view.quorate);
+        // A newcomer that leaves a member of its own ring behind must first keep its promise to that member.
+        let is_waiting = |newcomer: usize| {
+            run.view_at(newcomer, since).is_none_or(|view| !view.quorate && after.members.includes(view.members))
+        };
         let is_avoidable = !newcomers.is_empty()
             && newcomers.iter().all(is_waiting)
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))

@@ -15,7 +15,6 @@ use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
 use crate::ring::membership::cause::Cause;
-use crate::ring::membership::lease::Member;
 use crate::ring::membership::totem::state::{Demand, State};
 use crate::ring::membership::Membership;
 use crate::ring::notices;
@@ -189,14 +188,14 @@ impl Membership {
     }
 
     /// Starts to form a merged ring. Only its proposer has a `deadline`.
-    fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, env: &Env) -> &mut Merge {
+    fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, env: &Env) {
         let Env { me, now, .. } = *env;
         let rank = |node| if self.shares_ring(node) { Some(self.rank()) } else { self.peers[node].candidacy.rank(now) };
         let first_host = members.iter().copied().max_by_key(|node| (rank(*node), Reverse(*node)));
         let proposer = first_host.filter(|_| deadline.is_none()).unwrap_or(me);
         self.admission.is_guest = !self.members.contains(&proposer);
         self.admission.timer.set(now + PERIOD);
-        self.admission.merge.insert(Merge { members, began: now, proposer, deadline, releases_due: now })
+        self.admission.merge = Some(Merge { members, began: now, proposer, deadline });
     }
 
     /// Accepts a foreign join of a merge if it invites this node into a higher-ranking ring, and returns whether it
@@ -216,22 +215,9 @@ impl Membership {
             && self.peers.would_join(join.from, hosts, self.rank(), now);
         if accepts {
             self.reject_members(|node| !join.proc.contains(&node), Cause::Omitted, call);
-            // A ring that extends a quorate one withholds no quorum. Any other needs half of its time to agree.
-            let wait =
-                if mark.has(flag::EXTENDS_QUORUM) { Span::ZERO } else { self.merge_timeout(&join.proc, call.env) / 2 };
-            self.begin_merge(union(&join.proc, &[]), None, call.env).releases_due = now + wait;
+            self.begin_merge(union(&join.proc, &[]), None, call.env);
         }
         accepts
-    }
-
-    /// Until when a guest waits for the members that it has left behind. Each releases this node's promise as soon as
-    /// it has formed a ring of its own, and the merged ring then need not withhold quorum. Members that do not answer
-    /// are not awaited.
-    pub(in crate::ring) fn awaits_release_until(&self) -> Option<Instant> {
-        let will_release =
-            |it: &Member| it.rejected == Some(Cause::Omitted) && !it.released && !it.responses.is_missing();
-        let merge = self.admission.merge.as_ref()?;
-        self.monitor.leases.all().any(|(_, it)| will_release(it)).then_some(merge.releases_due)
     }
 
     /// Handles the closed join of a member or guest, which may start or abort a merge on this node.

@@ -15,7 +15,7 @@ use crate::ring::membership::cause::Cause;
 use crate::ring::membership::lease::Permit;
 use crate::ring::membership::Membership;
 use crate::ring::mutation::Mutation;
-use crate::time::{Instant, Span};
+use crate::time::Instant;
 use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::Mark;
@@ -176,11 +176,7 @@ impl Membership {
     pub(in crate::ring) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
         let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
         let has_guests = members.iter().any(|node| *node != env.me && !self.watches(*node));
-        let permit = self.monitor.leases.permit(members, self.is_closed() && has_guests, env.me, &self.rule, now)?;
-        match self.awaits_release_until().filter(|until| permit.owed() > Span::ZERO && *until > now) {
-            Some(until) => Err(until),
-            None => Ok(permit),
-        }
+        self.monitor.leases.permit(members, self.is_closed() && has_guests, env.me, &self.rule, now)
     }
 
     /// Requests the permit for a ring of these sorted members. If promises to other nodes forbid the ring, this node
