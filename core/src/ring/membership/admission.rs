@@ -81,11 +81,6 @@ impl Admission {
         self.merge.iter_mut().for_each(|merge| merge.deadline = None);
     }
 
-    /// Moves the deadline, if this node has one.
-    fn defer_deadline(&mut self, until: Instant) {
-        self.merge.iter_mut().for_each(|merge| merge.deadline = merge.deadline.map(|_| until));
-    }
-
     pub fn on_install(&mut self, members: &[NodeId]) {
         (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
         (self.demanded, self.has_failed, self.has_had_last_try) = Default::default();

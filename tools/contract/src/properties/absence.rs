@@ -59,6 +59,8 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
             && newcomers.iter().all(is_waiting)
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
             && promises_end(run, newcomers, loss.start) <= loss.start
+            // After several faults in the ring, promises to the lost members can outlast the attempt to replace them.
+            && run.causes(&loss).among(before.members).single().is_some()
             && !follows_an_override(run, &loss);
         is_avoidable.then(|| {
             format!("node {node} loses quorum at {}, although nodes {newcomers} were reachable", seconds(loss.start))

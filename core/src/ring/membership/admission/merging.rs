@@ -293,9 +293,6 @@ impl Membership {
         for node in self.peers.take_due(self.members.len(), self.peers.host(rank, now), now) {
             self.request_status(node, call);
         }
-        if self.rescue_awaits_promises(env) {
-            self.admission.defer_deadline(now + self.merge_timeout(&self.round.proposed(), env));
-        }
         if let Some(Merge { members, began, deadline, .. }) = &self.admission.merge {
             deadline.filter(|at| *at > now).inspect(|at| self.admission.timer.hasten(*at));
             let is_late =

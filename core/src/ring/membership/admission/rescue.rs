@@ -89,26 +89,6 @@ impl Membership {
         !has_claim && !rivals.is_empty() && self.rule.could_be_quorate(&union(&rivals, &Vec::from_iter(allies)))
     }
 
-    /// Whether promises to the lost members still hold back a join for the rescue: this node's own, or that of a member
-    /// or guest whose status says that it takes part. The time to agree begins only afterwards. A guest is awaited for
-    /// at most half of the failure timeout, and only for a majority: a smaller ring must not take it from a larger one.
-    /// Once this node's lease has ended, the wait saves no quorum, and its clients need a working ring instead.
-    pub(super) fn rescue_awaits_promises(&self, &Env { me, now, .. }: &Env) -> bool {
-        let leases = &self.monitor.leases;
-        let merge = self.admission.merge.as_ref().filter(|it| self.rule.is_majority(it.members.iter().copied()));
-        let awaits_guests =
-            merge.zip(leases.terms).is_some_and(|(merge, terms)| now.since(merge.began) < terms.timeout / 2);
-        let says = |node: NodeId, flag: u16| self.peers[node].candidacy.says(flag, now);
-        let takes_part = |node: NodeId| match leases.get(node).filter(|_| leases.is_active(node)) {
-            Some(member) => member.flags & flag::READY != 0,
-            None => awaits_guests && says(node, flag::READY) && !says(node, flag::SETTLED),
-        };
-        self.state == State::Gather
-            && leases.has_rejected()
-            && (self.round.permitted().is_none() || self.round.awaited(me).any(takes_part))
-            && leases.expiry(me, &self.rule).is_some_and(|expiry| expiry > now)
-    }
-
     /// Tries a rescue with the candidates that there are, when a reprieve or another wait for the next ring ends.
     pub(in crate::ring) fn rescue_after_wait(&mut self, env: &Env) -> Option<Demand> {
         let is_open = self.state == State::Gather && self.admission.merge.is_none() && !self.admission.has_failed;
