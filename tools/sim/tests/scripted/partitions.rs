@@ -152,7 +152,8 @@ fn the_quorum_device_keeps_one_half_quorate_and_votes_for_the_other_when_that_ha
         assert_ne!(first, second);
         let (winner, loser) = if first { (0, 1) } else { (1, 0) };
         scenario.kill(winner);
-        scenario.run(1000);
+        // The loser cannot know that its former member has died, and first waits up to 2 s for it.
+        scenario.run(3000);
         assert!(scenario.world.checker.is_quorate(loser));
         scenario.end();
     }

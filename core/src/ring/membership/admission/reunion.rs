@@ -7,6 +7,7 @@
 
 use evensong_proto::ids::NodeId;
 
+use super::candidacy::PERIOD;
 use crate::ring::membership::totem::state::State;
 use crate::ring::membership::Membership;
 use crate::time::{Instant, Span};
@@ -55,7 +56,8 @@ impl Membership {
         // A node that joins a majority leaves the wait to its members, or each newcomer would prolong it.
         if !self.admission.is_protected && !others().any(|it| it.says(flag::PROTECTED, now)) {
             let contact = others().filter_map(|it| it.answering(now)).min().unwrap_or_default();
-            reunion.until.get_or_insert(now + (REUNION - contact));
+            // If the admission has been slow, the others may be right behind.
+            reunion.until.get_or_insert(now + (REUNION - contact).max(PERIOD * 2));
         }
         reunion.until.map_or(Span::ZERO, |until| until.since(now))
     }
