@@ -52,6 +52,7 @@ mod totem;
 use evensong_proto::ids::{NodeId, RingId};
 
 use self::admission::candidacy::PERIOD;
+use self::admission::rescue::Occasion;
 use self::admission::Admission;
 use self::cause::Cause;
 use self::contact::exchange::Exchange;
@@ -401,7 +402,7 @@ impl Membership {
         if self.monitor.pacer.expire(due) {
             self.check_members(call)
         } else if self.permit.expire(due) {
-            self.rescue_after_wait(call.env).or(Some(Demand::Review))
+            self.rescue(Occasion::WaitEnded, call.env).or(Some(Demand::Review))
         } else if self.admission.timer.expire(due) {
             self.check_foreign(call)
         } else if self.monitor.leases.expire(due) || !self.negotiation.renew.expire(due) {

@@ -18,7 +18,7 @@ pub mod candidacy;
 mod discovery;
 mod merging;
 mod reprieve;
-mod rescue;
+pub mod rescue;
 pub mod reunion;
 mod selection;
 
@@ -55,7 +55,7 @@ pub struct Admission {
     demanded: Vec<NodeId>,
     /// Whether a merge has been abandoned since the last ring was installed.
     has_failed: bool,
-    /// Whether `rescue_after_consensus` has had its one try since then, or must not have it.
+    /// Whether a `rescue` has had its last try since then, or must not have it.
     pub has_had_last_try: bool,
     /// Whether this daemon has been on a ring with other nodes.
     has_merged: bool,

@@ -9,6 +9,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::admission::candidacy::{INTEREST, PERIOD};
+use super::admission::rescue::Occasion;
 use super::cause::Cause;
 use super::contact::exchange::Receipt;
 use super::lease::Member;
@@ -186,9 +187,7 @@ impl Membership {
     pub(super) fn handle_rejections(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (is_urgent, env) = (self.monitor.take_rejections()?, call.env);
         self.abort_merge(env);
-        if self.is_losing_majority(env.me) {
-            self.rescue(env);
-        }
+        self.rescue(Occasion::Rejection, env);
         if is_urgent {
             self.poll_members(true, call);
         }

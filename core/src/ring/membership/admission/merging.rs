@@ -10,6 +10,7 @@ use std::cmp::Reverse;
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::candidacy::{Rank, GAP, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
+use super::rescue::Occasion;
 use super::Merge;
 use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
@@ -96,10 +97,8 @@ impl Membership {
                 self.send_status(host, 0, None, call);
             }
         }
-        if self.admission.merge.is_none() && (self.reprieve(env.me, env.now).is_some() || self.can_replace(from)) {
-            return self.rescue(env);
-        }
-        (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
+        let rescue = self.rescue(Occasion::Answer(from), env);
+        rescue.or_else(|| (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten())
     }
 
     /// Records which of the two nodes has an outdated `config_version`, if either has. As in corosync, a daemon that

@@ -11,6 +11,7 @@ use evensong_proto::ids::NodeId;
 use super::lists::Lists;
 use super::state::{State, Transition};
 use crate::ring::env::{send, successor, Call, Env, Outputs, ALL};
+use crate::ring::membership::admission::rescue::Occasion;
 use crate::ring::membership::cause::Cause;
 use crate::ring::membership::lease::Permit;
 use crate::ring::membership::Membership;
@@ -162,7 +163,7 @@ impl Membership {
         if members.first() != Some(&me) {
             return None;
         }
-        if self.rescue_after_consensus(call.env).is_some() {
+        if self.rescue(Occasion::Consensus, call.env).is_some() {
             return self.review(call);
         }
         if members.len() == 1 {
