@@ -224,6 +224,23 @@ fn a_ring_is_upgraded_and_downgraded_node_by_node_under_load() {
     traffic.check();
 }
 
+/// Only fast membership removes a crashed daemon before the token timeout, which is longer than the lab waits.
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn a_ring_with_a_release_since_0_5_keeps_fast_membership() {
+    if !release_tree().join("core/src/ring/membership/admission/rescue.rs").exists() {
+        return c_tests::note("a ring with this release uses corosync's membership protocol");
+    }
+    for (a, b) in [(Release, Current), (Current, Release)] {
+        let Some(lab) = Lab::new(3) else { return };
+        lab.configure(config().token(300_000));
+        (1..).zip([a, b, a]).for_each(|(number, daemon)| start(&lab, number, daemon));
+        expect_quorum(&lab, &[1, 2, 3], true, 3);
+        lab.node(3).signal(Signal::SIGKILL);
+        expect_quorum(&lab, &[1, 2], true, 3);
+    }
+}
+
 /// Waits until these nodes form a ring and each reports this quorum state (`quorate`) and these expected votes.
 fn expect_quorum(lab: &Lab, ring: &[usize], quorate: bool, expected: u32) {
     lab.wait_for_ring(ring);
