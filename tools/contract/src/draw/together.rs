@@ -62,18 +62,19 @@ fn lags(rng: &mut Rng, count: usize, spread: Duration) -> Vec<Duration> {
     lags
 }
 
-/// The switch is down until `end`, and its ports return in this `order`. The last one may return much later, and an
-/// operator may restart a daemon meanwhile.
+/// The switch is down until `end`, and its ports return in this `order`. The arbiter's is the first or the
+/// last. The last one may return much later, and an operator may restart a daemon meanwhile.
 fn outage(rng: &mut Rng, cluster: &Cluster, order: &[usize], end: Duration) -> Vec<Step> {
     let hosts = Nodes::up_to(cluster.hosts());
     let mut steps = vec![Step { at: START, action: Action::Loss(100, Paths::between(hosts, hosts)) }];
-    let spread = rng.pick(&[Duration::ZERO, AT_ONCE]);
-    let mut lags = lags(rng, order.len(), spread);
+    let (spread, mut ports) = (rng.pick(&[Duration::ZERO, AT_ONCE]), order.to_vec());
+    ports.extend(cluster.arbiter().filter(|_| rng.one_in(2)));
+    let mut lags = lags(rng, ports.len(), spread);
     if let Some(last) = lags.last_mut().filter(|_| rng.one_in(4)) {
         *last += between(rng, AT_ONCE, AFTERMATH);
     }
-    let mut repaired = hosts - order.iter().copied().collect();
-    for (node, lag) in order.iter().zip(lags) {
+    let mut repaired = hosts - ports.iter().copied().collect();
+    for (node, lag) in ports.iter().zip(lags) {
         repaired = repaired | Nodes::one(*node);
         steps.push(Step { at: end + lag, action: Action::Loss(0, Paths::between(Nodes::one(*node), repaired)) });
     }

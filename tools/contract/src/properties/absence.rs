@@ -17,7 +17,18 @@ use crate::state::State;
 pub fn check(run: &Run<'_>) -> Option<String> {
     let periods = run.periods();
     let mut pairs = run.cluster.all().pairs().filter(|(member, node)| member != node);
-    pairs.find_map(|(member, node)| check_pair(run, &periods, member, node))
+    let late = pairs.find_map(|(member, node)| check_pair(run, &periods, member, node));
+    late.or_else(|| run.cluster.all().iter().find_map(|node| check_final_quorum(run, node)))
+}
+
+/// Checks that a ring with a plain majority does not end the run without quorum, unless it may still be waiting.
+fn check_final_quorum(run: &Run<'_>, node: usize) -> Option<String> {
+    let (end, options) = (run.scenario.end(), run.cluster.quorum);
+    let ring = run.view_at(node, end).filter(|view| !view.quorate && options.flags().next().is_none())?;
+    let has_votes = |state: &State| state.has_quorum(ring.members, false) && state.in_contact(ring.members);
+    let since = run.conditions.spans(ring.at..end, has_votes).pop().filter(|span| span.end == end)?.start;
+    let due = since.max(promises_end(run, ring.members, since)) + run.bounds(end).back();
+    (due < end).then(|| format!("the ring {} has had the votes since {}, but no quorum", ring.members, seconds(since)))
 }
 
 pub fn check_overrides(run: &Run<'_>) -> Option<String> {

@@ -279,3 +279,9 @@ fn machines_that_resume_within_a_third_of_the_timeout_keep_quorum() {
     };
     assert_eq!([14.6, 14.7].map(blip), [vec![RecoveryTogether], vec![]]);
 }
+
+#[test]
+fn a_majority_does_not_withhold_quorum_for_good() {
+    let until = |end| Story::of(&format!("nodes 3; at 0: stop 3; end at {end}")).ring(0.1, &[1, 2], false).violated();
+    assert_eq!([11.5, 11.6].map(|end| until(end).contains(&Return)), [false, true]);
+}

@@ -69,15 +69,13 @@ impl Membership {
         if let Some(former) = rule.quorate_members.clone().filter(|_| rule.has_quorum()) {
             *reunion = Reunion { former, until: None };
         }
-        let is_open = self.state == State::Settled && self.negotiation.is_leased && reunion.until.is_none();
-        if is_open
-            && rule.lacks_quorum()
-            && rule.depends_on_device(&self.members)
-            && reunion.lacks_former(&self.members)
-        {
-            reunion.until = rule.has_votes.then(|| now + REUNION);
-            self.monitor.leases.withhold(reunion.until);
-            self.peers.lenient_until = reunion.until.unwrap_or_default();
+        if self.state == State::Settled {
+            let may_wait = self.negotiation.is_leased && rule.depends_on_device(&self.members);
+            let must_wait = may_wait && rule.lacks_quorum() && reunion.lacks_former(&self.members);
+            if self.monitor.leases.await_vote(must_wait && !rule.has_votes) && must_wait && rule.has_votes {
+                self.monitor.leases.withhold_until(now + REUNION);
+                self.peers.lenient_until = now + REUNION;
+            }
         }
     }
 }

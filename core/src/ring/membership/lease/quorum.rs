@@ -72,9 +72,12 @@ impl Leases {
         }
     }
 
-    /// See [`Suspension::withhold`](super::Suspension::withhold).
-    pub fn withhold(&mut self, until: Option<Instant>) {
-        self.suspension.withhold(until);
+    pub fn await_vote(&mut self, awaits: bool) -> bool {
+        self.suspension.await_vote(awaits)
+    }
+
+    pub fn withhold_until(&mut self, until: Instant) {
+        self.suspension.withhold_until(until);
     }
 
     /// Whether this node must tell its clients that it is not quorate.

@@ -7,25 +7,25 @@
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
 
-/// The two reasons to suspend quorum. Neither changes the membership.
+/// The reasons to suspend quorum. None changes the membership.
 #[derive(Debug, Default)]
 pub struct Suspension {
     /// Whether this node's lease has expired, and the next ring has not formed in time.
     stepped_down: bool,
     /// The time until which quorum on the installed ring would break a promise, or leave a former member behind.
     owed_until: Option<Instant>,
-    /// Whether such a time will begin when the ring has the votes.
-    is_pending: bool,
     /// Expires at that time. It starts only once the ring has synchronized.
     timer: Timer,
     /// Whether it has expired, and the members have yet to be told.
     is_due: bool,
+    /// Whether the ring lacks only the vote of its quorum device, and will wait for former members when it gets that.
+    awaits_vote: bool,
 }
 
 impl Suspension {
     #[inline]
     pub fn is_active(&self) -> bool {
-        self.stepped_down || self.owed_until.is_some() || self.is_pending
+        self.stepped_down || self.owed_until.is_some() || self.awaits_vote
     }
 
     pub fn owed_until(&self) -> Option<Instant> {
@@ -46,10 +46,14 @@ impl Suspension {
         *self = Suspension { owed_until: (owes > Span::ZERO).then(|| now + owes), ..Suspension::default() };
     }
 
-    /// Makes a ring that has synchronized withhold quorum, until a time that may not be known yet.
-    pub fn withhold(&mut self, until: Option<Instant>) {
-        (self.owed_until, self.is_pending) = (until, until.is_none());
-        self.on_synchronized();
+    /// Returns whether the vote was awaited until now.
+    pub fn await_vote(&mut self, awaits: bool) -> bool {
+        std::mem::replace(&mut self.awaits_vote, awaits)
+    }
+
+    /// Makes a ring that has synchronized withhold quorum at least until this time.
+    pub fn withhold_until(&mut self, until: Instant) {
+        self.timer.set(*self.owed_until.insert(self.owed_until.unwrap_or_default().max(until)));
     }
 
     /// Called when the new ring has synchronized. The ring has now computed its own quorum state, which depends on no
@@ -78,6 +82,6 @@ impl Suspension {
     }
 
     pub fn end_withholding(&mut self) {
-        *self = Suspension { stepped_down: self.stepped_down, ..Suspension::default() };
+        (self.owed_until, self.timer, self.is_due) = Default::default();
     }
 }
