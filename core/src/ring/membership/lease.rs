@@ -113,6 +113,8 @@ pub struct Leases {
     outdated: bool,
     /// When the frames of a long token visit were last known to arrive at some member. That counts as progress.
     received: Instant,
+    /// Until when the answers of a suspect earn promises, although its `term` has passed during a pause of this node.
+    pub spared_until: Instant,
     /// When the last full round of status requests was sent.
     round: Option<Instant>,
 }
@@ -338,6 +340,7 @@ impl Leases {
     /// Renews the promise to a member that has answered the frame which this node sent at `proof`.
     pub fn renew_promise(&mut self, node: NodeId, proof: Instant, allowance: Span, now: Instant) {
         let (Some(terms), Some(&Member { trust, term, .. })) = (self.terms, self.get(node)) else { return };
+        let term = term.max(self.spared_until);
         let answer = Answer { proof, now, stall_began: self.stall_began(), term, delay: self.slack() * 2 + allowance };
         self.promise_until(node, verdict::promise_end(trust, answer, terms), trust);
     }
@@ -408,11 +411,6 @@ impl Leases {
         if let Some(member) = self.members.get_mut(&node).filter(|member| member.incarnation == incarnation) {
             (member.stalled_at, member.term) = (Some(now), member.term.max(limit.min(now + terms.timeout)));
         }
-    }
-
-    /// No member counts as silent before this time. That extends no promise, but lets answers earn new ones.
-    pub fn postpone_silence(&mut self, until: Instant) {
-        self.members.values_mut().for_each(|member| member.term = member.term.max(until));
     }
 
     /// Rejects a member. Returns whether it was still active.

@@ -250,7 +250,7 @@ impl Monitor {
         if pause >= terms.timeout / 2 {
             self.pacer.allow_extension(now + terms.timeout / 3 + READING_MAX + terms.margin() * 2, now);
             // The token may be lost meanwhile. As on corosync, members that answer get a round to pass it on.
-            self.leases.postpone_silence(now + terms.round());
+            self.leases.spared_until = now + terms.round();
         }
         self.leases.excuse_all(now);
         self.stalls.observe(true, now);
