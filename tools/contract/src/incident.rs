@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::bounds::CHANGE;
-use crate::history::History;
+use crate::history::{History, View};
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period};
 use crate::verdict::{Property, Violation};
@@ -67,7 +67,7 @@ impl Group {
 
     fn harms_of(self, node: usize, history: &History, period: &Period) -> Vec<Harm> {
         let changes = history.records[node - 1].views.windows(2).filter(|views| period.contains(&views[1].at));
-        let harm = |views: &[crate::View]| {
+        let harm = |views: &[View]| {
             let (left, at) = ((views[0].members - views[1].members) & self.nodes, views[1].at);
             let text = match left.is_empty() {
                 false => format!("node {node} sees nodes {left} leave at {}", seconds(at)),

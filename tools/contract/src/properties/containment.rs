@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::budget::has_used_up_budget;
 use crate::bounds::{Bounds, Cause};
 use crate::exceptions::{device_wait, hang_counts_as_silence, yields_to_a_silent_node};
+use crate::history::View;
 use crate::incident::{Group, Incident};
 use crate::model::{Episode, Hit, MOST_LOSS};
 use crate::nodes::Nodes;
@@ -53,7 +54,7 @@ fn incident(run: &Run<'_>, episode: &Episode, period: Period) -> Incident {
     };
     // Heavy loss is outside the model, and only a healthy majority is promised something beside it.
     spared.retain(|groups| !is_heavy || groups[0].has_votes);
-    let has_hang = states.iter().any(|state| present.iter().any(|node| state.health(node) == Health::Hung));
+    let has_hang = states.iter().any(|state| state.frozen().iter().any(|node| state.health(node) == Health::Hung));
     let bounds = run.longest_bounds(&period);
     let gap = match is_heavy {
         true => bounds.gap_under_heavy_loss(),
@@ -115,11 +116,13 @@ fn check_removals(run: &Run<'_>, episode: &Episode, incident: &Incident) -> Opti
     let states = run.conditions.during(episode.period.clone());
     let only_freezes =
         states.iter().any(|it| it.is_frozen(faulty)) && states.iter().all(|it| it.losses().next().is_none());
-    let healthy = incident.all.nodes.without(faulty).iter().filter(|_| only_freezes);
-    let mut removals = healthy.flat_map(|node| run.removals(node).into_iter().map(move |at| (node, at)));
-    let (node, at) =
-        removals.find(|(_, at)| incident.period.contains(at) && !yields_to_a_silent_node(run, faulty, *at))?;
-    Some(format!("node {node} is removed at {}, for a fault of node {faulty}", seconds(at)))
+    let removal = |views: &[View]| {
+        let (left, at) = ((views[0].members - views[1].members) & incident.all.nodes, views[1].at);
+        let is_removal = views[1].quorate && !left.is_empty() && incident.period.contains(&at);
+        (is_removal && only_freezes && !yields_to_a_silent_node(run, faulty, at))
+            .then(|| format!("node {faulty} resumes, and removes the healthy nodes {left} at {}", seconds(at)))
+    };
+    run.record(faulty).views.windows(2).find_map(removal)
 }
 
 /// Checks the removal of a crashed daemon, if nothing else has happened recently.
