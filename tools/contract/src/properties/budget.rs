@@ -13,6 +13,9 @@ const FREE_STALLS: usize = 2;
 /// The longest time for which a member may stall the ring half of the time. A failure timeout above the default extends
 /// this limit in proportion.
 const STALLING_LIMIT: Duration = Duration::from_secs(90);
+/// That limit does not hold for stalls below 0.75 s (`docs/reference/LIMITS.md`). Only a gap of this length proves a
+/// longer one, because the clients' messages are 0.25 s apart.
+const CHARGED_GAP: Duration = Duration::from_secs(1);
 
 /// Checks that no member stalls the ring for too long.
 pub fn check(run: &Run<'_>) -> Option<String> {
@@ -24,7 +27,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
         // On a very slow ring every rotation is a stall, so count only the stalls that a current or recent fault of
         // `node` can have caused.
         let mut stalls = run.stalls(witness);
-        stalls.retain(|stall| run.causes(stall).involve(node));
+        stalls.retain(|stall| length(stall) >= CHARGED_GAP && run.causes(stall).involve(node));
         let periods = stalls.iter().map(|stall| stall.start..stall.start + limit);
         for period in periods.filter(|period| period.end <= run.scenario.end()) {
             // Count only stalls that end within the period. One that continues may come from a silent node, which has
