@@ -206,6 +206,11 @@ impl State {
         self.live().pairs().flat_map(|(from, to)| self.paths(from, to)).map(|path| path.loss).filter(|loss| *loss > 0)
     }
 
+    /// Whether packets wait behind other traffic on some path.
+    pub(crate) fn has_queue(&self) -> bool {
+        self.paths.iter().any(|path| path.is_queued)
+    }
+
     /// The pairs of live hosts between which some link loses packets.
     pub(crate) fn lossy_pairs(&self) -> Vec<Nodes> {
         let loses = |from: usize, to: usize| self.paths(from, to).any(|path| path.loss > 0);

@@ -94,7 +94,10 @@ fn first_timeout(run: &Run<'_>, period: &Period, present: Nodes) -> Duration {
 fn limit(run: &Run<'_>, silence: &Period) -> Duration {
     let states = run.conditions.during(run.with_lead(silence));
     let shortest = states.iter().map(|state| state.cluster().bounds()).min_by_key(|bounds| bounds.failure);
-    let bounds = Bounds { rotation: run.bounds(silence.end).rotation, ..shortest.expect("there is a state") };
+    // The wait in a queue is part of the round trip.
+    let queues = run.conditions.spans(run.with_lead(silence), State::has_queue);
+    let rotation = run.bounds(silence.end).rotation + queues.iter().map(length).max().unwrap_or_default();
+    let bounds = Bounds { rotation, ..shortest.expect("there is a state") };
     let only_hangs = |state: &State| {
         state.losses().next().is_none() && state.frozen().iter().all(|node| state.health(node) == Health::Hung)
     };

@@ -219,6 +219,8 @@ fn a_silence_within_the_limit_removes_nobody() {
         assert_eq!([-0.02, 0.01].map(|it| removed(setting, fault, limit + it)), [vec![Tolerance], vec![]], "{fault}");
     }
     assert_eq!([3.9, 4.1].map(|at| removed("", "cut 3 - *; at 1: reload", at)), [vec![Tolerance], vec![]]);
+    let queued = |at| removed("", "queue 1 > 3 for 0.5; at 1: cut 3 - *", at);
+    assert_eq!([6.9, 7.0].map(queued), [vec![Tolerance], vec![]]);
     assert_eq!(removed("", "lose 20% 3 - *", 15.0), [Tolerance]);
 }
 
