@@ -13,8 +13,8 @@ const FREE_STALLS: usize = 2;
 /// The longest time for which a member may stall the ring half of the time. A failure timeout above the default extends
 /// this limit in proportion.
 const STALLING_LIMIT: Duration = Duration::from_secs(90);
-/// That limit does not hold for stalls below 0.75 s (`docs/reference/LIMITS.md`). Only a gap of this length proves a
-/// longer one, because the clients' messages are 0.25 s apart.
+/// That limit does not hold for short stalls (`docs/reference/LIMITS.md`). Only a gap of this length proves a stall of
+/// 0.75 s, because the clients' messages are 0.25 s apart.
 const CHARGED_GAP: Duration = Duration::from_secs(1);
 
 /// Checks that no member stalls the ring for too long.
