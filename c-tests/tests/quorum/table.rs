@@ -82,6 +82,12 @@ fn without_expected(states: &str) -> String {
     states.lines().map(rest).collect()
 }
 
+/// Whether the log says that a ring of the node has withheld quorum, and `evensong status` that it still does.
+fn withholds_quorum(lab: &Lab, number: usize) -> bool {
+    let node = lab.node(number);
+    node.log().contains("Withholding quorum") && node.client("evensong").arg("status").run().stdout.contains("withheld")
+}
+
 /// How many rings each node has logged.
 fn ring_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("A new membership").count()).collect()
@@ -156,6 +162,9 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         let present = parts.iter().map(|part| part.iter().copied().filter(|node| alive.contains(node)).collect());
         let present: Vec<Vec<usize>> = present.filter(|part: &Vec<usize>| !part.is_empty()).collect();
         present.iter().for_each(|part| _ = lab.wait_for_ring(part));
+        // A ring that regains quorum first waits a moment for its former members.
+        let is_waiting = |node: &usize| is_evensong(node) && withholds_quorum(lab, *node);
+        lab.wait_until("no ring withholds quorum", || !alive.iter().any(is_waiting));
         waits.into_iter().for_each(std::thread::sleep);
         let unplanned = |now: &[usize]| {
             // A node that has stepped down passes through a ring of its own and then merges again, which adds two
