@@ -97,7 +97,7 @@ fn a_group_may_part_only_if_that_gives_it_quorum() {
     let start =
         Story::named("only-a-parted-group-has-quorum").guarded().ring(0.1, &[1, 2, 3], true).ring(30.1, &[2, 3], false);
     let parted = |quorate| start.clone().ring(33.0, &[3], false).ring(33.0, &[1, 2], quorate).violated();
-    assert_eq!([parted(true), parted(false)], [vec![], vec![GroupsStayTogether]]);
+    assert_eq!([parted(true), parted(false)], [vec![], vec![Return, GroupsStayTogether]]);
 }
 
 #[test]

@@ -228,7 +228,7 @@ fn a_silence_within_the_limit_removes_nobody() {
 fn no_fault_of_one_node_removes_another() {
     let cut = Story::of("nodes 5; at 0: cut 5 - *; end at 20").ring(10.0, &[5], false);
     assert_eq!(cut.clone().ring(11.0, &[1, 2, 3, 4], true).violated(), []);
-    assert_eq!(cut.clone().ring(11.0, &[1, 2, 3, 4], false).violated(), [Tolerance]);
+    assert_eq!(cut.clone().ring(11.0, &[1, 2, 3, 4], false).violated(), [Tolerance, Return]);
     assert!(cut.ring(10.9, &[4], false).ring(11.0, &[1, 2, 3], true).violated().contains(&Tolerance));
     let paused = Story::of("nodes 2; two_node; at 0: pause 2 for 10; end at 20").ring(6.6, &[1], true);
     assert_eq!(paused.ring(10.1, &[2], true).ring(11.0, &[1, 2], true).violated(), [Tolerance]);
