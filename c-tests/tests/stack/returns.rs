@@ -52,7 +52,7 @@ impl Stack {
         };
         let pacemakers = Vec::from_iter((1..=active).map(start));
         await_output(&lab, 1, "crm_mon -1", &[&online(active), "Started node1"]);
-        Some(Stack { pacemakers: pacemakers, lab, injector: Injector::new(&layout, Engine::Evensong) })
+        Some(Stack { pacemakers, lab, injector: Injector::new(&layout, Engine::Evensong) })
     }
 
     fn take(&mut self, action: Action, then_wait: Duration) {
