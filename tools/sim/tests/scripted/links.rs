@@ -114,24 +114,25 @@ fn churn(seed: u64, rule_off: Option<Mutation>, reverted: Option<usize>) -> Worl
     (options.fault_every, options.outage, options.fault_time) = (10 * SECOND, 8 * SECOND, 900 * SECOND);
     (options.link.delay, options.load.think) = (SECOND / 1000, SECOND / 2);
     let mut world = World::new(options, 0);
-    world.run_until(900 * SECOND);
+    for minute in 1..=15 {
+        world.run_until(minute * 60 * SECOND);
+        // The simulator leaves some crashed daemons down for good, and the cluster would die out early.
+        (0..3).for_each(|host| world.start(host));
+    }
     world
 }
 
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn no_nonce_repeats_under_a_session_key() {
-    let (mut has_later_phase, mut has_later_key) = (false, false);
-    for seed in 1..=4 {
+    for seed in 1..=rounds(4).into() {
         let world = churn(seed, None, None);
         assert_eq!(world.wrong, None, "seed {seed}");
         let keys = || world.knet.as_ref().expect("knet").nonces.keys();
         let salts = keys().map(|key| key.salt).collect::<BTreeSet<_>>();
-        assert!(salts.len() > 6 && world.hosts.iter().any(|host| host.life > 1), "seed {seed}");
-        has_later_phase |= keys().any(|key| key.phase > 0);
-        has_later_key |= keys().any(|key| key.cluster_key > 0);
+        assert!(salts.len() > 6 && keys().any(|key| key.phase > 0) && keys().any(|key| key.cluster_key > 0));
+        assert!(world.hosts.iter().any(|host| host.life > 1), "seed {seed}");
     }
-    assert!(has_later_phase && has_later_key, "the runs must cover a change of the phase, and of the cluster key");
 }
 
 /// One node is restored from a snapshot, including its random generator, and so draws the same salts again. The second
