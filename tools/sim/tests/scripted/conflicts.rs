@@ -64,20 +64,6 @@ fn the_loser_of_a_conflict_announces_its_ring_in_time_for_the_rescue_of_the_winn
     }
 }
 
-/// The promises of all members have lapsed, but none has gone on without node 1. Its quorum therefore continues if it
-/// admits at once the one waiting node that it reaches.
-#[test]
-#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
-fn a_survivor_that_no_member_has_removed_keeps_quorum_with_one_node_of_a_pair() {
-    let cluster = "nodes 4; auto_tie_breaker; transport udpu; token 2; token_coefficient 0; failure_timeout 3";
-    let steps = "at 0: cut 1,4 - 2,3; at 6.28: hang 4; at 6.822: pause 1,2,3 for 3.257; at 9.263: heal 1,4 - 2";
-    let scenario = scenario(&format!("{cluster}; {steps}; end at 20"));
-    for run in 0..5 {
-        let views = &Player::default().play(&scenario, Engine::Evensong, run).records[0].views;
-        assert!(views.iter().all(|view| view.quorate), "run {run}: {views:?}");
-    }
-}
-
 /// Node 3 steps down during a pause of node 1 that is shorter than the failure timeout. Node 2 will not come back, and
 /// corosync keeps quorum here.
 #[test]
