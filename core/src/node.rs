@@ -19,15 +19,17 @@ mod service_sync;
 mod shared;
 mod statistics;
 mod traffic;
+mod unsent;
 
+use std::collections::BTreeMap;
 use std::mem::ManuallyDrop;
 use std::sync::Arc;
 
 use evensong_proto::control::ControlRequest;
 use evensong_proto::cursor::{DecodeError, Order};
-use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::ids::{ClientId, GroupName, NodeId};
 use evensong_proto::votequorum::Info;
-use evensong_proto::{cmap, Payload, Request, Service, TotemConfchg};
+use evensong_proto::{cmap, Payload, Request, Service, Status, TotemConfchg};
 
 use self::control::Control;
 use self::monitor::{Monitor, MonitorState};
@@ -300,7 +302,7 @@ impl Node {
             _ if !source.obeys_flow_control() => Decision::Accept,
             Request::Control(request) if self.control.registry.defers(request) => Decision::Wait(Wait::Paced),
             _ => {
-                self.flow.admit(client, request, || source.in_call(), &mut self.multicast.environment(&mut self.shared))
+                self.flow.admit(client, request, || source.behind(), &mut self.multicast.environment(&mut self.shared))
             }
         }
     }
@@ -617,6 +619,28 @@ impl Node {
         self.control.registry.iter().all(ControlService::is_leave_delivered)
     }
 
+    /// Whether all members are known to have every frame that this node has sent.
+    pub fn is_confirmed(&self) -> bool {
+        self.shared.ring.is_confirmed()
+    }
+
+    /// Whether all members have every message that this node has accepted.
+    pub fn is_flushed(&self) -> bool {
+        !self.control.registry.demand().has_output && !self.shared.ring.has_queued() && self.is_confirmed()
+    }
+
+    /// The number of clients' messages in the send queue, by the sender's process id. evs messages name no process.
+    pub fn unsent_messages(&mut self) -> BTreeMap<Option<u32>, u64> {
+        unsent::count(&mut self.shared.ring)
+    }
+
+    /// The time since the ring last made progress.
+    pub fn since_progress(&mut self) -> Span {
+        let mut monitor = self.monitor();
+        monitor.check();
+        monitor.since_progress()
+    }
+
     /// This node's id.
     pub fn id(&self) -> NodeId {
         self.shared.config.node
@@ -666,6 +690,11 @@ impl Node {
     pub fn earlier_join(&self, request: &Request) -> Option<ClientId> {
         let Request::CpgJoin { pid, group, .. } = request else { return None };
         self.multicast.cpg.client_in(group, *pid)
+    }
+
+    /// The result that a cpg client's leave would have now.
+    pub fn check_leave(&self, client: ClientId, group: &GroupName) -> Result<(), Status> {
+        self.multicast.cpg.check_leave(client, group)
     }
 
     /// Whether any client tracks the creation of statistics keys. If so, the caller must report each new key at once.

@@ -119,6 +119,8 @@ pub enum Output {
         reason: &'static str,
         /// The daemon's exit status.
         status: u8,
+        /// Whether the daemon first sends the messages that it has accepted.
+        drains: bool,
     },
     /// Reload the configuration file; answered by `Input::Reloaded`.
     Reload,

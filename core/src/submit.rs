@@ -52,11 +52,21 @@ impl<'a> Burst<'a> {
     }
 }
 
+/// What waits behind a client's queued messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Behind {
+    /// Nothing, or only a call that the caller can answer ahead of the messages.
+    Nothing,
+    /// A synchronous call, during which the client cannot read its events.
+    Call,
+    /// The client's leave or disconnect, or the daemon's stop. The client itself is not waiting for that.
+    Departure,
+}
+
 /// The caller's side of a submission.
 pub trait Source {
-    /// Returns true if a synchronous call is queued behind the submission, or if the client is disconnecting. The node
-    /// asks only if the submission cannot be executed at once.
-    fn in_call(&mut self) -> bool;
+    /// What is queued behind the submission. The node asks only if the submission cannot be executed at once.
+    fn behind(&mut self) -> Behind;
 
     /// Called when the first request has been admitted and is about to be executed. Returning false withdraws the
     /// submission.
@@ -147,8 +157,8 @@ impl<'a> SliceSource<'a> {
 }
 
 impl Source for SliceSource<'_> {
-    fn in_call(&mut self) -> bool {
-        false
+    fn behind(&mut self) -> Behind {
+        Behind::Nothing
     }
 
     fn commit(&mut self, recipients: Recipients) -> bool {

@@ -15,8 +15,8 @@ pub struct Effects {
     pub promises: Option<Box<Inherited>>,
     /// The highest expected votes, to be stored on disk.
     pub expected_votes: Option<u32>,
-    /// The reason for a shutdown, and the daemon's exit status.
-    pub shutdown: Option<(&'static str, u8)>,
+    /// The reason for a shutdown, and its kind.
+    pub shutdown: Option<(&'static str, Stop)>,
     /// A configuration reload is requested.
     pub reload: bool,
     /// Phases of a key rotation that all members have reached.
@@ -49,4 +49,13 @@ pub struct Effects {
     pub outbox: Outbox,
     /// Lines for the log.
     pub log: Vec<LogEvent>,
+}
+
+/// How the daemon stops.
+#[derive(Clone, Copy, Debug)]
+pub struct Stop {
+    /// Its exit status.
+    pub status: u8,
+    /// Whether it first sends the messages that it has accepted.
+    pub drains: bool,
 }

@@ -8,13 +8,14 @@
 //! clients and sleeps in epoll until a client, a frame, a signal or a timer wakes it.
 //!
 //! The submodules hold parts of the loop: `network` handles frames and transport events, `arrivals` new clients,
-//! `leaving` disconnected clients, `tasks` background tasks, `delays` scheduling pauses, `state` the statistics dump,
-//! and `sentinel` the child process that reports a crash or stall to the other nodes.
+//! `leaving` disconnected clients, `drain` the queued messages at a stop, `tasks` background tasks, `delays` scheduling
+//! pauses, `state` the statistics dump, and `sentinel` the child process that reports a crash or stall to the others.
 
 mod arrivals;
 mod calls;
 mod clock;
 mod delays;
+mod drain;
 mod duty_cycle;
 mod iteration;
 mod leaving;
@@ -53,7 +54,7 @@ use self::outputs::Outputs;
 use self::tasks::ReloadState;
 use self::throttle::Throttle;
 use crate::config::Source;
-use crate::effects::Effects;
+use crate::effects::{Effects, Stop};
 use crate::failures::{self, Operation};
 use crate::health::Guarded;
 use crate::history::{event, Record};
@@ -179,8 +180,8 @@ pub struct EventLoop<S: Environment> {
     served: [u32; 2],
     refusals: Throttle,
     disconnects: Throttle,
-    /// The exit status, once a shutdown has been requested.
-    stop: Option<u8>,
+    /// The shutdown, once one has been requested.
+    stop: Option<Stop>,
     /// The watchdog, if configured. It gets keepalives only while the loop runs.
     watchdog: Option<Watchdog>,
     sentinel: Option<Sentinel>,
@@ -256,12 +257,11 @@ impl<S: Environment> EventLoop<S> {
         self.env.ready()?;
         self.watchdog = Watchdog::begin(self.node.map(), self.tasks.wakeup_fd());
         let mut turns = (0, Instant::now());
-        let status = loop {
-            if let Some(status) = self.stop {
-                break status;
-            }
+        while self.stop.is_none() {
             self.step(&mut turns)?;
-        };
+        }
+        self.drain(&mut turns)?;
+        let status = self.stop.map_or(0, |stop| stop.status);
         // Pacemaker's cts-lab waits for this line.
         self.env.log(LogLevel::Notice, "SERV", "Unloading all Corosync service engines.");
         self.input(Input::Leave);
@@ -269,6 +269,7 @@ impl<S: Environment> EventLoop<S> {
         while !self.node.is_leave_delivered() && Instant::now() < until {
             self.step(&mut turns)?;
         }
+        self.log_undelivered();
         // This input also sends the frames that announce that this node leaves the ring.
         self.input(Input::Stop);
         self.ipc.clients.flush();
@@ -354,9 +355,9 @@ impl<S: Environment> EventLoop<S> {
         for event in effects.log.drain(..) {
             self.env.log(event.level, event.subsystem, &event.text);
         }
-        if let Some((reason, status)) = effects.shutdown.take() {
+        if let Some((reason, stop)) = effects.shutdown.take() {
             self.env.log(LogLevel::Notice, "MAIN", &format!("Shutting down: {reason}"));
-            self.shut_down(status, format!("Stopping: {reason}"));
+            self.shut_down(stop, format!("Stopping: {reason}"));
         }
         self.start_tasks();
         if self.outputs.effects.sentinel.is_some() {
@@ -364,10 +365,12 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
-    fn shut_down(&mut self, status: u8, text: String) {
-        if self.stop.replace(status).is_none() {
+    /// Requests a shutdown. A kill overrides a clean stop, but not the other way round.
+    fn shut_down(&mut self, stop: Stop, text: String) {
+        if self.stop.is_none() {
             self.outputs.health.history().add(Record::new(event::STOP, text));
         }
+        self.stop = self.stop.filter(|earlier| !earlier.drains).or(Some(stop));
     }
 
     /// The work of one iteration: serves every active client once, then processes received frames. Returns whether
@@ -625,7 +628,7 @@ impl<S: Environment> EventLoop<S> {
                     let name = other.map_or("signal", Signal::as_str);
                     let text = format!("Node was shut down by a signal ({name})");
                     self.env.log(LogLevel::Notice, "MAIN", &text);
-                    self.shut_down(0, format!("Stopping on {name}"));
+                    self.shut_down(Stop { status: 0, drains: true }, format!("Stopping on {name}"));
                 }
             }
         }

@@ -49,7 +49,7 @@ use crate::input::ReaderLevel;
 use crate::output::Output;
 use crate::ring::mutation::Mutation;
 use crate::service::clients::Clients;
-use crate::submit::{Decision, Wait};
+use crate::submit::{Behind, Decision, Wait};
 use crate::time::{Instant, Span};
 
 /// Most bytes of one client in a round of the scheduler.
@@ -213,25 +213,24 @@ impl Flow {
         }
     }
 
-    /// Decides on a client's oldest request. `in_call` returns true if a call or a disconnect of the client is queued
-    /// behind that request.
+    /// Decides on a client's oldest request. `behind` returns what is queued behind that request.
     #[inline]
     pub fn admit(
         &mut self,
         id: ClientId,
         request: &Request,
-        in_call: impl FnOnce() -> bool,
+        behind: impl FnOnce() -> Behind,
         node: &mut Environment<'_>,
     ) -> Decision {
         let Some(client) = self.clients.get_mut(id).filter(|_| request.needs_ring()) else { return Decision::Accept };
         let cost = node.cost(id, request);
         if !node.ring.takes_messages() {
-            return self.obstructed(id, request, Wait::Sync, in_call(), node);
+            return self.obstructed(id, request, Wait::Sync, behind(), node);
         }
         if starts_message(request) {
             if client.reader.must_read(&self.limits) {
                 self.on_blocked(id, None, node);
-                return self.obstructed(id, request, Wait::Blocked, in_call(), node);
+                return self.obstructed(id, request, Wait::Blocked, behind(), node);
             }
             // `obeys` is always true outside the simulator.
             let held = !self.holds.is_empty() && node.ring.obeys(Mutation::Backpressure);
@@ -243,9 +242,23 @@ impl Flow {
                 if blocker.pressure == Pressure::Pace {
                     return Decision::Wait(Wait::Paced);
                 }
-                return self.held(id, request, blocker, in_call(), node);
+                return self.held(id, request, blocker, behind(), node);
             }
         }
+        self.take_turn(id, request, cost, behind, node)
+    }
+
+    /// Admits a request that costs `cost` bytes if it is the client's turn.
+    #[inline(always)]
+    fn take_turn(
+        &mut self,
+        id: ClientId,
+        request: &Request,
+        cost: u64,
+        behind: impl FnOnce() -> Behind,
+        node: &mut Environment<'_>,
+    ) -> Decision {
+        let Some(client) = self.clients.get_mut(id) else { return Decision::Accept };
         let space = node.ring.has_room();
         let fair = node.ring.obeys(Mutation::FairScheduling);
         if !(if fair { self.scheduler.admit(&mut client.sender.account, cost, space) } else { space }) {
@@ -253,7 +266,7 @@ impl Flow {
             // message keeps waiting instead, because refusing it would waste the fragments that were already sent.
             let begun = request.payload().is_some() && !starts_message(request);
             if !space && !begun && client.sender.is_token_overdue(node.ring.originated_count(), node.now) {
-                return self.obstructed(id, request, Wait::Turn, in_call(), node);
+                return self.obstructed(id, request, Wait::Turn, behind(), node);
             }
             return Decision::Wait(Wait::Turn);
         }
@@ -268,25 +281,32 @@ impl Flow {
         Decision::Accept
     }
 
-    /// Handles a message that a blocking hold has stopped. The messages that pass in order to reach a call (see
-    /// `obstructed`) are limited to about `slack` bytes per hold, for all local senders together.
+    /// Handles a message that a blocking hold has stopped. Messages pass in order to reach a call (see `obstructed`),
+    /// and in their turn so that the group learns of a departure. Together, those of all local senders are limited to
+    /// about `slack` bytes per hold.
     #[cold]
     fn held(
         &mut self,
         id: ClientId,
         request: &Request,
         blocker: Blocker,
-        in_call: bool,
+        behind: Behind,
         node: &mut Environment<'_>,
     ) -> Decision {
         if self.exempt(id, whole_cost(request, node.cost(id, request)), node.now) {
-            return self.admit(id, request, || in_call, node);
+            return self.admit(id, request, || behind, node);
         }
         self.on_blocked(id, Some(blocker), node);
-        let may_pass = in_call && *self.holds.overdrawn(&blocker) < self.limits.slack;
-        let decision = self.obstructed(id, request, Wait::Blocked, may_pass, node);
+        let cost = node.cost(id, request);
+        let decision = match behind {
+            _ if *self.holds.overdrawn(&blocker) >= self.limits.slack => {
+                self.obstructed(id, request, Wait::Blocked, Behind::Nothing, node)
+            }
+            Behind::Departure => self.take_turn(id, request, cost, || behind, node),
+            _ => self.obstructed(id, request, Wait::Blocked, behind, node),
+        };
         if decision == Decision::Accept {
-            *self.holds.overdrawn(&blocker) += node.cost(id, request);
+            *self.holds.overdrawn(&blocker) += cost;
         }
         decision
     }
@@ -385,15 +405,15 @@ impl Flow {
 
     /// Decides on a request that must `wait`. A call is refused only after it has waited too long, whereas corosync
     /// refuses it immediately. A fragment is refused like a call. Messages queued ahead of a call cannot be refused,
-    /// because the library has already accepted them. So if `in_call` says that a call is queued behind this request, a
-    /// bounded amount of such messages is let through, so that the daemon reaches the call.
+    /// because the library has already accepted them. So if a call is queued `behind` this request, as with the
+    /// libraries of corosync and of evensong up to 0.5.0, a bounded amount of them is let through to reach the call.
     #[cold]
     fn obstructed(
         &mut self,
         id: ClientId,
         request: &Request,
         wait: Wait,
-        in_call: bool,
+        behind: Behind,
         node: &mut Environment<'_>,
     ) -> Decision {
         let Some(Client { sender, .. }) = self.clients.get_mut(id) else { return Decision::Wait(wait) };
@@ -404,7 +424,7 @@ impl Flow {
         let expects_free_space = !ring.has_room() && !sender.is_token_overdue(ring.originated_count(), node.now);
         match request.payload().filter(|_| !matches!(request, Request::CpgPartialMcast { .. })) {
             None => Decision::Refuse(wait),
-            Some(_) if !in_call || !node.ring.is_started() => Decision::Wait(wait),
+            Some(_) if behind != Behind::Call || !node.ring.is_started() => Decision::Wait(wait),
             Some(_) if wait == Wait::Blocked && expects_free_space => Decision::Wait(wait),
             Some(_) if sender.overdraw(node.cost(id, request), self.limits.slack) => Decision::Accept,
             Some(_) => Decision::Wait(wait),

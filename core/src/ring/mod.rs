@@ -799,6 +799,21 @@ impl<M> Ring<M> {
         Seq(self.ordering.originated())
     }
 
+    /// Whether messages other than those of service synchronization wait for the token.
+    pub fn has_queued(&self) -> bool {
+        !self.outbox.regular.is_empty()
+    }
+
+    /// Passes each of those messages to `visit`.
+    pub fn visit_queued(&mut self, visit: impl FnMut(&[u8])) {
+        self.outbox.regular.visit_messages(visit);
+    }
+
+    /// Whether all members are known to have every frame that this node has sent.
+    pub fn is_confirmed(&self) -> bool {
+        !self.ordering.has_unstable_from(self.env.me)
+    }
+
     /// The number of frame payloads that wait for the token, and how many more the clients may add.
     pub fn waiting(&self) -> (usize, usize) {
         (self.outbox.len(), self.outbox.regular.room())

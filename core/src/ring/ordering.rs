@@ -247,6 +247,12 @@ impl<M> Ordering<M> {
         self.live().stable()
     }
 
+    /// Whether some member may lack a frame that `origin` has sent on the installed ring.
+    pub fn has_unstable_from(&self, origin: NodeId) -> bool {
+        let is_unstable = |entry: &&Entry<M>| self.window.stable().is_before(entry.last());
+        self.window.entries().rev().take_while(is_unstable).any(|entry| entry.origin == origin)
+    }
+
     /// Records the aru of an arriving token, and returns the previous one. Frames up to the lower of the two are
     /// stable.
     pub fn on_aru(&mut self, aru: Seq, env: &Env) -> Seq {

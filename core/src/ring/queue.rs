@@ -256,19 +256,41 @@ impl Queue {
         (packed.fragmented, packed.continuation == 0 || packed.count() > 1)
     }
 
-    /// If a fragmented message is partly sent, puts the sent part back at the front of the queue.
-    pub fn restart(&mut self) {
-        let begun = std::mem::take(&mut self.begun);
-        let last = begun.iter().flat_map(Run::frames).last();
-        let Some((last_step, _)) = last.map(Self::fragment_info) else { return };
+    /// The sent part of a fragmented message whose last fragment is still queued.
+    fn sent_part(&self) -> Vec<u8> {
         let mut message = Vec::new();
-        for frame in begun.iter().flat_map(Run::frames) {
+        for frame in self.begun.iter().flat_map(Run::frames) {
             let payload = &frame[MCAST_HEADER..];
-            let packed = Self::unpack(payload);
-            if let Some(piece) = packed.ranges().last() {
+            if let Some(piece) = Self::unpack(payload).ranges().last() {
                 message.extend_from_slice(&payload[piece]);
             }
         }
+        message
+    }
+
+    /// Passes each message that is wholly or partly unsent to `visit`.
+    pub fn visit_messages(&mut self, mut visit: impl FnMut(&[u8])) {
+        self.flush();
+        let mut message = self.sent_part();
+        for payload in self.waiting.iter().flat_map(|waiting| waiting.batch.each()) {
+            let payload = &payload[MCAST_HEADER..];
+            let packed = Self::unpack(payload);
+            for (number, range) in packed.ranges().enumerate() {
+                message.extend_from_slice(&payload[range]);
+                if packed.fragmented == 0 || number + 1 < packed.count() {
+                    visit(&message);
+                    message.clear();
+                }
+            }
+        }
+    }
+
+    /// If a fragmented message is partly sent, puts the sent part back at the front of the queue.
+    pub fn restart(&mut self) {
+        let message = self.sent_part();
+        let begun = std::mem::take(&mut self.begun);
+        let last = begun.iter().flat_map(Run::frames).last();
+        let Some((last_step, _)) = last.map(Self::fragment_info) else { return };
         let room = self.packer.limit() - PACK_HEADER - PIECE_COST;
         // Number the fragments backwards from the last one sent, so that the queued fragments still continue them.
         let mut step = last_step;

@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 
 use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
+use evensong_core::submit::Wait;
 use evensong_proto::ids::ClientId;
 
 use super::{Environment, EventLoop};
 use crate::failures::{self, Operation};
 use crate::history::{event, Record};
 
-/// How long the requests of a disconnected client may stay blocked. This is longer than the default
+/// How long the requests of a disconnected client may stay blocked by a reader. This is longer than the default
 /// `reader_timeout_ms`, so a stalled reader is disconnected first and the rest of the group still gets the messages.
 const LEAVING_MAX: Duration = Duration::from_secs(60);
 
@@ -22,7 +23,8 @@ pub(super) struct Leaving {
     /// Bytes of requests that may still be executed. A client that only shut down its socket could otherwise keep
     /// writing to its shared memory forever.
     bytes: u32,
-    /// When the remaining requests are dropped if they are still blocked. Each served request postpones this.
+    /// When the remaining requests are dropped if they are still blocked. Each served request postpones this, and so
+    /// does a wait for the ring.
     until: Instant,
 }
 
@@ -53,7 +55,7 @@ impl<S: Environment> EventLoop<S> {
         let mut router = self.outputs.router(&mut self.network);
         let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut router, now);
         leaving.bytes = leaving.bytes.saturating_sub(served.bytes);
-        if served.requests > 0 {
+        if served.requests > 0 || served.wait != Some(Wait::Blocked) {
             leaving.until = now.system + LEAVING_MAX;
         }
         match served.wait {

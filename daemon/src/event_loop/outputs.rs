@@ -13,7 +13,7 @@ use evensong_shm::Body;
 
 use super::iteration::IterationTimer;
 use super::network::Network;
-use crate::effects::Effects;
+use crate::effects::{Effects, Stop};
 use crate::health::{Guarded, Health};
 use crate::ipc::{Burst, Event, Fault, Fragment, Router, Server, Submitted};
 use crate::stats::{longest_iteration, HealthKeys, IpcKeys};
@@ -95,7 +95,9 @@ impl Outputs {
                 Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
                 Output::StorePromises(promises) => effects.promises = Some(promises),
                 Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),
-                Output::Shutdown { reason, status } => effects.shutdown = Some((reason, status)),
+                Output::Shutdown { reason, status, drains } => {
+                    effects.shutdown = Some((reason, Stop { status, drains }))
+                }
                 Output::Reload => effects.reload = true,
                 Output::Crypto(phase) => effects.crypto.push(phase),
                 Output::Session(step) => {

@@ -7,7 +7,7 @@ use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
 use super::backlog::Backlog;
 use super::chunk::Pool;
-use super::connection::{BacklogState, Connection};
+use super::connection::{BacklogState, Connection, Leave};
 use super::lag::Lag;
 use super::listener::Accepted;
 use super::reassembly::Reassembly;
@@ -22,6 +22,8 @@ pub struct Client {
     pub service: Service,
     /// Its process id according to the kernel.
     pub peer_pid: i32,
+    /// Its process id as it appears in groups.
+    pub(super) pid: u32,
     /// Whose client library it uses.
     pub library: &'static str,
     /// Whether the event loop polls it for requests.
@@ -39,6 +41,8 @@ pub struct Client {
     pub(super) backlog: Backlog,
     /// Whether its backlog is so large that it must read before it sends.
     pub(super) must_read: bool,
+    /// Whether the daemon is stopping, and accepts no further message or join from it.
+    pub(super) is_stopping: bool,
     /// Until when it counts as blocked, after flow control has refused one of its calls.
     pub(super) refused_until: Option<Instant>,
     pub(super) lag: Lag,
@@ -52,6 +56,7 @@ impl Client {
             connection: accepted.connection,
             service: accepted.service,
             peer_pid: accepted.peer_pid,
+            pid: accepted.pid,
             library: accepted.library,
             active: false,
             wait: None,
@@ -61,6 +66,7 @@ impl Client {
             is_owed: false,
             backlog: Backlog::new(pool),
             must_read: false,
+            is_stopping: false,
             refused_until: None,
             lag: Lag::default(),
             reassembly: Box::default(),
@@ -71,15 +77,20 @@ impl Client {
     /// Whether its messages are under backpressure. While `must_read` is set, a native client's library refuses to
     /// send, so the client counts as blocked even if none of its requests is waiting here.
     pub(super) fn is_blocked(&self) -> bool {
-        self.must_read || self.wait == Some(Wait::Blocked)
+        self.must_read || self.is_stopping || self.wait == Some(Wait::Blocked)
     }
 
-    /// Whether it has closed its connection, even if the event loop has yet to notice.
+    /// Whether its service has messages that are sent without a reply.
+    pub(super) fn sends_messages(&self) -> bool {
+        matches!(self.service, Service::Cpg | Service::Evs | Service::Saf)
+    }
+
+    /// Whether it has asked to leave its group or has closed its connection, even if the event loop has yet to notice.
     #[cold]
-    pub(super) fn has_hung_up(&self) -> bool {
+    pub(super) fn is_departing(&self) -> bool {
         // poll(2) reports `POLLHUP` even with an empty event mask.
         let mut socket = [PollFd::new(self.connection.fd(), PollFlags::empty())];
-        self.gone || poll(&mut socket, PollTimeout::ZERO) == Ok(1)
+        self.gone || self.connection.leave() != Leave::None || poll(&mut socket, PollTimeout::ZERO) == Ok(1)
     }
 
     /// Its statistics.

@@ -105,6 +105,14 @@ impl Clients {
         }
     }
 
+    /// Makes a client's library refuse further messages.
+    pub(super) fn stop_accepting(&mut self, id: ClientId) {
+        let Some(client) = self.get(id).filter(|client| client.sends_messages()) else { return };
+        client.connection.stop_accepting();
+        self.update_flow(id, |client| client.is_stopping = true);
+        self.mark_dirty(id);
+    }
+
     /// The sum of `Connection::memory_size` over all current connections.
     pub(super) fn memory(&self) -> u64 {
         self.memory

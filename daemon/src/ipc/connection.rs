@@ -8,6 +8,7 @@ use std::fmt::Debug;
 use std::net::IpAddr;
 use std::os::fd::BorrowedFd;
 use std::rc::Rc;
+use std::time::Instant;
 
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::NodeId;
@@ -106,6 +107,17 @@ pub enum BacklogState {
     Full,
 }
 
+/// The state of a `cpg_leave` that does not depend on its place among the client's messages to be answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Leave {
+    /// There is no such leave.
+    None,
+    /// The client is waiting for the answer.
+    Waiting,
+    /// It has been answered, and is executed after the messages before it.
+    Deferred,
+}
+
 /// The daemon's load, from which a dialect may derive how much of its queues a client should use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
@@ -169,6 +181,34 @@ pub trait Connection: Debug {
 
     /// Ends a batch of one or more consumed requests.
     fn end_batch(&mut self) {}
+
+    /// A call that has waited too long behind the client's messages, in a dialect that can answer it ahead of them.
+    /// The caller then calls [`Connection::overtake`] and replies. Calls that can only fail are refused here.
+    fn overdue_call(&mut self, _now: Instant) -> Result<Option<Request>, Fault> {
+        Ok(None)
+    }
+
+    /// Makes the next reply answer the overdue call. With `defer`, that call is a leave, which [`Connection::peek`]
+    /// still returns in its place. Its reply there is dropped.
+    fn overtake(&mut self, _defer: bool) {}
+
+    /// The state of a leave that [`Connection::overdue_call`] has returned or may return.
+    fn leave(&self) -> Leave {
+        Leave::None
+    }
+
+    /// Makes the client's library refuse further messages, if [`Connection::set_flow_control`] does not.
+    fn stop_accepting(&mut self) {}
+
+    /// Whether requests are queued that the client's library may have reported as done.
+    fn has_accepted_requests(&mut self) -> bool {
+        !self.is_call_and_reply() && self.has_request()
+    }
+
+    /// Counts the queued messages that the client's library has reported as sent.
+    fn queued_messages(&mut self) -> u64 {
+        0
+    }
 
     /// Answers the oldest unanswered request.
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault>;

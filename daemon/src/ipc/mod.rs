@@ -25,6 +25,7 @@ mod listener;
 mod monitor;
 pub mod native;
 mod openais;
+mod overtaking;
 mod qb;
 mod reassembly;
 mod requests;

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use evensong_core::input::Input;
 use evensong_core::node::Node;
-use evensong_core::submit::{Admission, Burst, Decision, Recipients, Source, Submission, Wait};
+use evensong_core::submit::{Admission, Behind, Burst, Decision, Recipients, Source, Submission, Wait};
 use evensong_core::time::{Instant as CoreInstant, Span};
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{Part, Payload, Reply, Request, Status};
@@ -16,8 +16,9 @@ use evensong_shm::Body;
 
 use super::burst::{next_payload, stride, Submitted};
 use super::client::Client;
-use super::connection::Incoming;
+use super::connection::{Incoming, Leave};
 use super::fault::Fault;
+use super::overtaking::answer_overdue_call;
 use super::reassembly::Fragment;
 use super::server::Server;
 
@@ -79,7 +80,11 @@ impl Requests {
         now: Now,
     ) -> Served {
         let mut served = Served::default();
-        if let Err(fault) = self.batch(id, server, node, router, now.core, &mut served) {
+        let mut result = self.batch(id, server, node, router, now.core, &mut served);
+        if result.is_ok() && served != Served::default() {
+            result = answer_overdue_call(id, server, node, router, now);
+        }
+        if let Err(fault) = result {
             server.clients.close(id, fault);
         }
         server.clients.stats.requests += u64::from(served.requests);
@@ -181,10 +186,10 @@ impl Requests {
             let update = router.refresh_stats(prefix, node, server, now);
             node.handle(update, now);
         }
-        // A process that has closed an earlier connection stays in the group until that connection's queued messages
-        // are sent. Until then, its join through a new connection gets `CS_ERR_TRY_AGAIN`.
-        if node.earlier_join(request).and_then(|other| server.clients.get(other)).is_some_and(|it| it.has_hung_up()) {
-            return refuse(id, server).map(|()| None);
+        match precheck(id, request, server, node) {
+            Decision::Accept => {}
+            Decision::Wait(wait) => return Ok(Some(wait)),
+            Decision::Refuse(_) => return refuse(id, server).map(|()| None),
         }
         let (payload, origin) = (request.payload(), node.id());
         let body = payload.map_or(Body::of_slice(&[]), |payload| buffer.body(*at, payload.len()));
@@ -202,6 +207,10 @@ impl Requests {
             Decision::Wait(wait) => return Ok(Some(wait)),
             Decision::Refuse(wait) => {
                 let Some(client) = server.clients.get(id) else { return Ok(None) };
+                if client.connection.leave() != Leave::None {
+                    // Such a leave succeeds as an overdue call, and then waits here.
+                    return Ok(Some(wait));
+                }
                 if wait == Wait::Blocked {
                     client.refused_until = Some(now.after(REFUSED_FOR));
                 }
@@ -209,6 +218,29 @@ impl Requests {
             }
         }
         Ok(None)
+    }
+}
+
+/// Decides on a request from the state of the connections, which the node's flow control does not know.
+#[inline]
+fn precheck(id: ClientId, request: &Request, server: &mut Server, node: &mut Node) -> Decision {
+    // A process stays in the group until the queued messages of its earlier connection are sent.
+    if node.earlier_join(request).and_then(|other| server.clients.get(other)).is_some_and(|it| it.is_departing()) {
+        return Decision::Refuse(Wait::Turn);
+    }
+    let Some(client) = server.clients.get(id) else { return Decision::Accept };
+    match request {
+        Request::CpgJoin { .. } if client.is_stopping => Decision::Refuse(Wait::Blocked),
+        // In the other dialects, the library has already accepted a message.
+        _ if client.is_stopping && request.payload().is_some() && client.connection.is_call_and_reply() => {
+            Decision::Refuse(Wait::Blocked)
+        }
+        Request::CpgLeave { group, .. }
+            if client.connection.leave() != Leave::None && node.check_leave(id, group) == Err(Status::Busy) =>
+        {
+            Decision::Wait(Wait::Turn)
+        }
+        _ => Decision::Accept,
     }
 }
 
@@ -233,8 +265,8 @@ struct RequestSource<'a> {
 }
 
 impl Source for RequestSource<'_> {
-    fn in_call(&mut self) -> bool {
-        in_call(self.id, self.server)
+    fn behind(&mut self) -> Behind {
+        behind(self.id, self.server)
     }
 
     #[inline]
@@ -283,8 +315,8 @@ struct BurstSource<'a> {
 }
 
 impl Source for BurstSource<'_> {
-    fn in_call(&mut self) -> bool {
-        in_call(self.id, self.server)
+    fn behind(&mut self) -> Behind {
+        behind(self.id, self.server)
     }
 
     fn commit(&mut self, recipients: Recipients) -> bool {
@@ -306,10 +338,17 @@ fn reader(mut body: Body<'_>) -> impl FnMut(&mut [u8]) + '_ {
     move |into| body.split_to(into.len() as u32).copy_to(into)
 }
 
-/// Whether a synchronous call waits behind a client's queued messages. Also returns true if the client is gone or is
-/// being closed, or if the check fails with a fault, which closes the client.
-fn in_call(id: ClientId, server: &mut Server) -> bool {
-    server.clients.with(id, |client| Ok(client.connection.level()?.in_call)) != Some(false)
+/// What waits behind a client's queued messages. A client that is gone or is being closed counts as departing, and so
+/// does one whose check fails with a fault, which closes it.
+fn behind(id: ClientId, server: &mut Server) -> Behind {
+    let waiting = server.clients.with(id, |client| {
+        Ok(match client.connection.level()?.in_call {
+            true => Behind::Call,
+            false if client.is_stopping || client.connection.leave() != Leave::None => Behind::Departure,
+            false => Behind::Nothing,
+        })
+    });
+    waiting.unwrap_or(Behind::Departure)
 }
 
 /// Returns the payload, copied to `copy` if several other clients would read it straight from the sender's memory.

@@ -48,6 +48,8 @@ pub struct Server {
     /// The load that is reported to active clients' connections.
     pub load: Load,
     monitor: Monitor,
+    /// Whether [`Server::stop_accepting`] has been called.
+    is_stopping: bool,
     /// Start of the current loop iteration.
     now: Now,
 }
@@ -66,6 +68,7 @@ impl Server {
             expiry: None,
             load: Load::default(),
             monitor: Monitor::default(),
+            is_stopping: false,
             now: Now { system: Instant::now(), core: evensong_core::time::Instant(0) },
         }
     }
@@ -94,7 +97,29 @@ impl Server {
         if load.senders.is_power_of_two() {
             self.clients.iter_mut().for_each(|client| client.connection.set_load(load));
         }
-        self.clients.add(client)
+        let id = self.clients.add(client);
+        if self.is_stopping {
+            self.clients.stop_accepting(id);
+        }
+        id
+    }
+
+    /// Refuses all further messages and joins, because the daemon is stopping.
+    pub fn stop_accepting(&mut self) {
+        self.is_stopping = true;
+        self.clients.ids().for_each(|id| self.clients.stop_accepting(id));
+        self.clients.flush();
+    }
+
+    /// Whether a client may have queued messages that its library has reported as sent.
+    pub fn has_messages(&mut self) -> bool {
+        self.clients.iter_mut().any(|client| client.sends_messages() && client.connection.has_accepted_requests())
+    }
+
+    /// The process id of each client that has such messages, and their number.
+    pub fn queued_messages(&mut self) -> impl Iterator<Item = (u32, u64)> + '_ {
+        let counts = self.clients.iter_mut().map(|client| (client.pid, client.connection.queued_messages()));
+        counts.filter(|(_, count)| *count > 0)
     }
 
     /// The load for an idle client. It assumes that all clients send, because they may all start at once.

@@ -90,7 +90,7 @@ impl<L: Library> Instance<L> {
             return Status::BadHandle;
         }
         L::handles().remove(handle);
-        instance.connection.shut_down();
+        crate::dispatch::close(instance);
         Status::Ok
     }
 

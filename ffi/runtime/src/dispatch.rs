@@ -6,19 +6,22 @@
 
 use std::ffi::c_int;
 use std::os::fd::RawFd;
+use std::sync::Arc;
 use std::thread::LocalKey;
 
-use evensong_connection::{Connection, Decode, Mode, Next};
+use evensong_connection::{Connection, Decode, Mode, Next, Snapshot};
 use evensong_proto::Status;
 
-use crate::slots::{Active, DispatchSlots, SlotState};
-use crate::{catch_panics, Handles, Pinned};
+use crate::slots::{Active, DispatchSlots, Owner, SlotState};
+use crate::{catch_panics, fork, Handles, Pinned};
 
 /// The object behind a handle, as a source of callbacks.
 pub trait Source: Sized + 'static {
     /// Whether [`Source::call_for`] must see the events in order even if several threads dispatch. If so, `call_for`
     /// runs under the connection's event lock and must not wait for the daemon.
     const ORDERED: bool = false;
+    /// Whether the arguments of a callback may point into the shared memory.
+    const IN_PLACE: bool = false;
     /// The events of the library's service.
     type Event<'a>: Decode<'a>;
     /// The arguments of one callback. They may point into the event or into [`Source::Held`].
@@ -67,21 +70,53 @@ pub fn dispatch<S: Source>(
     finalized: FinalizedStatus,
     callback: impl Fn(&S, S::Call) + Copy,
 ) -> Status {
-    let mut active = match Active::begin(S::slots(), || Dispatch::new(handle, mode, finalized)) {
-        Ok(active) => active,
-        Err(error) => return error,
-    };
-    let Some(source) = active.state().running.as_ref().map(|running| &raw const *running.source) else {
-        return Status::Library;
-    };
+    let mut if_finalized = Status::BadHandle;
+    // The outer loop repeats only if a call continues after it has been abandoned.
     loop {
-        match active.state().step() {
-            // SAFETY: the `Dispatch` keeps its reference to the source until a step yields `Return`.
-            Step::Call(call) => callback(unsafe { &*source }, call),
-            Step::Wait(fd) => wait(fd),
-            Step::Return(status) => return status,
+        let mut active = match Active::begin(S::slots(), || Dispatch::new(handle, mode, finalized)) {
+            Ok(active) => active,
+            Err(Status::BadHandle) => return if_finalized,
+            Err(error) => return error,
+        };
+        let Some(source) = active.state().and_then(|state| state.source()) else { return Status::Library };
+        let mut has_called = false;
+        while let Some(state) = active.state() {
+            let step = state.step();
+            has_called = matches!(step, Step::Call(_));
+            match step {
+                // SAFETY: the `Dispatch` keeps its reference to the source until a step yields `Return`.
+                Step::Call(call) => callback(unsafe { &*source }, call),
+                Step::Wait(fd) => wait(fd),
+                Step::Return(status) => return status,
+            }
         }
+        if has_called && matches!(mode, Mode::One | Mode::OneNonblocking) {
+            return Status::Ok;
+        }
+        if_finalized = if has_called { finalized.called } else { finalized.waiting };
     }
+}
+
+/// Ends the connection of a handle that has been finalized and removed from its table.
+///
+/// Unfinished dispatch calls keep the connection's memory, because their callbacks may still read their events. Calls
+/// that have probably left by `longjmp` do not keep its descriptor too.
+pub fn close<S: Source>(source: Arc<S>) {
+    source.connection().shut_down();
+    let closed = Arc::as_ptr(&source);
+    drop(source);
+    let mut displaced = 0;
+    DispatchSlots::for_each(S::slots(), |call, is_displaced| {
+        let Some(Running { events, source, .. }) = &call.running else { return };
+        if is_displaced && events.has_event() && std::ptr::eq(&raw const **source, closed) {
+            displaced += 1;
+            if displaced == source.users() {
+                // SAFETY: the only users are calls of this thread, and these are in their callbacks.
+                unsafe { source.connection().close() };
+            }
+        }
+    });
+    DispatchSlots::trim_finalized(S::slots());
 }
 
 /// The next thing to do outside the panic guard.
@@ -96,7 +131,10 @@ enum Step<C> {
 pub struct Dispatch<S: Source> {
     /// `None` once the call has ended.
     running: Option<Running<S>>,
+    handle: u64,
     finalized: FinalizedStatus,
+    /// During a fork, the child's copy of the current event.
+    snapshot: Option<Snapshot>,
 }
 
 /// The resources of a dispatch call that has not ended. The fields must be dropped in the order of their declaration.
@@ -110,9 +148,38 @@ struct Running<S: Source> {
 impl<S: Source> Dispatch<S> {
     fn new(handle: u64, mode: Mode, finalized: FinalizedStatus) -> Result<Dispatch<S>, Status> {
         let source = S::handles().pin(handle).ok_or(Status::BadHandle)?;
+        if S::IN_PLACE {
+            fork::watch::<S>()?;
+        }
         // SAFETY: a pinned source neither moves nor is dropped, and `events` is dropped before the pin.
         let events = evensong_connection::Dispatch::new(unsafe { &*std::ptr::from_ref(source.connection()) }, mode);
-        Ok(Dispatch { running: Some(Running { held: None, events, source }), finalized })
+        Ok(Dispatch { running: Some(Running { held: None, events, source }), handle, finalized, snapshot: None })
+    }
+
+    #[inline]
+    fn source(&self) -> Option<*const S> {
+        self.running.as_ref().map(|running| &raw const *running.source)
+    }
+
+    /// Copies the current event for the child of a fork.
+    pub(crate) fn before_fork(&mut self) {
+        self.snapshot = self.running.as_ref().and_then(|running| running.events.snapshot());
+    }
+
+    /// Drops that copy in the parent.
+    pub(crate) fn after_fork_in_parent(&mut self) {
+        self.snapshot = None;
+    }
+
+    /// Puts that copy in place of the event.
+    ///
+    /// # Safety
+    /// The process has only this thread, which is running client code.
+    pub(crate) unsafe fn after_fork_in_child(&mut self) {
+        if let Some(running) = &mut self.running {
+            // SAFETY: this function's contract, and `before_fork` has taken the snapshot.
+            unsafe { running.events.inherit(self.snapshot.take()) };
+        }
     }
 
     /// Advances the call under the panic guard. The wait and the callback must run outside that guard. They do so even
@@ -166,6 +233,18 @@ impl<S: Source> Dispatch<S> {
 impl<S: Source> SlotState for Dispatch<S> {
     fn is_over(&self) -> bool {
         self.running.is_none()
+    }
+
+    fn owner(&self) -> Owner {
+        match &self.running {
+            Some(running) if !running.source.is_finalized() => Owner::Handle(self.handle),
+            _ => Owner::Finalized,
+        }
+    }
+
+    fn size(&self) -> usize {
+        let Some(Running { events, source, .. }) = &self.running else { return 0 };
+        events.size() + if source.is_finalized() { source.connection().memory_size() } else { 0 }
     }
 
     fn abandon(&mut self) {

@@ -9,7 +9,7 @@
 
 use std::cell::UnsafeCell;
 use std::ops::Deref;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::Arc;
 
 use evensong_proto::{fallible, Status};
@@ -44,6 +44,16 @@ pub struct Pinned<'a, T> {
 }
 
 impl<T> Pinned<'_, T> {
+    /// The number of pins and other references through which the item is in use. After the handle's removal, only a
+    /// holder of a reference can add to it.
+    pub(crate) fn users(&self) -> usize {
+        // A pin may turn into a reference, so the pins are counted first.
+        let pins = (self.slot.state.load(Ordering::Acquire) & !(CHECK | LIVE)) as usize;
+        let references = Arc::strong_count(self.item()) - 1;
+        std::sync::atomic::fence(Ordering::Acquire);
+        pins + references
+    }
+
     #[inline]
     fn item(&self) -> &Arc<T> {
         // SAFETY: the slot was live when it was pinned, so it has an item, which does not change until it is unpinned.
@@ -74,6 +84,8 @@ impl<T> Drop for Pinned<'_, T> {
 /// One table, for one kind of handle.
 pub struct Handles<T> {
     chunks: [OnceBox<Vec<Slot<T>>>; CHUNKS],
+    /// Whether the fork handlers for the dispatch calls of these handles are registered.
+    pub(crate) watches_forks: AtomicBool,
 }
 
 impl<T> Default for Handles<T> {
@@ -85,7 +97,7 @@ impl<T> Default for Handles<T> {
 impl<T> Handles<T> {
     /// Creates an empty table. It is `const` so that the table can be a `static`.
     pub const fn new() -> Handles<T> {
-        Handles { chunks: [const { OnceBox::new() }; CHUNKS] }
+        Handles { chunks: [const { OnceBox::new() }; CHUNKS], watches_forks: AtomicBool::new(false) }
     }
 
     /// Adds an item and returns its handle.

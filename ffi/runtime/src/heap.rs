@@ -90,13 +90,19 @@ pub fn collect<T>(items: impl IntoIterator<Item = T>) -> Result<Vec<T>, Status> 
     Ok(list)
 }
 
+thread_local! {
+    static IS_PREPARED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether [`prepare_thread`] has succeeded on this thread.
+pub(crate) fn is_thread_prepared() -> bool {
+    IS_PREPARED.get()
+}
+
 /// Must precede the use of the library's thread-local variable that has a destructor. glibc allocates a record for the
 /// destructor at a thread's first use, and aborts if it cannot.
 #[inline]
 pub fn prepare_thread() -> Result<(), Status> {
-    thread_local! {
-        static IS_PREPARED: Cell<bool> = const { Cell::new(false) };
-    }
     if !IS_PREPARED.get() {
         probe()?;
         IS_PREPARED.set(true);

@@ -6,6 +6,7 @@
 pub mod arguments;
 pub mod control;
 pub mod dispatch;
+mod fork;
 mod forward;
 mod guard;
 mod handles;

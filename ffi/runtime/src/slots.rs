@@ -2,31 +2,58 @@
 //!
 //! A thread may be cancelled while a dispatch call waits or runs a callback, so the call's stack frame must have no
 //! destructors (see `guard.rs`). The call keeps its state in a slot that the thread owns. When the thread ends,
-//! including by cancellation or by `pthread_exit` in a callback, its unfinished calls are cleaned up. A callback may
-//! dispatch another handle, so a thread has one slot per nesting level.
+//! including by cancellation or by `pthread_exit` in a callback, its unfinished calls are cleaned up.
 //!
-//! A callback may also leave through `longjmp`, and its dispatch call then never continues. This is detected when the
-//! thread next dispatches from a stack frame that is no deeper than that of the unfinished call, because a nested call
-//! would be deeper. The abandoned call is then cleaned up as if the thread had ended.
-//!
-//! If a callback forks, the child inherits the unfinished call. The event that the callback is handling belongs to the
-//! parent, so a child never cleans up the calls that it inherited.
+//! A thread can have many unfinished calls: nested ones, those of suspended coroutines, and those that a `longjmp` or
+//! an exception has left for good. The last kind must not use up the memory, but cannot be recognized for certain. The
+//! only evidence is that a later call has *displaced* a call, by beginning at the same stack address. Even that
+//! happens to a live call if a coroutine library copies stacks. So displaced calls stay intact up to a generous limit,
+//! and only the oldest beyond it are abandoned. If such a call continues after all, it finds that out from its ticket,
+//! and never uses the slot again.
 
 use std::cell::RefCell;
-use std::ops::Range;
 use std::ptr::NonNull;
 use std::thread::LocalKey;
 
 use evensong_proto::Status;
 
-use crate::{catch_panics, heap, sys};
+use crate::{catch_panics, heap};
+
+/// This many displaced calls of one [`Owner`] are kept, whatever their size.
+const KEPT_CALLS: usize = 16;
+/// More are kept as long as they hold at most this many bytes together.
+const KEPT_BYTES: usize = 8 << 20;
+/// The least that a call counts for, which limits the number of slots that each dispatch call has to search.
+const CALL_BYTES: usize = 8 << 10;
+
+/// Whose limit a displaced call counts against.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Owner {
+    /// This handle's.
+    Handle(u64),
+    /// The one that all finalized handles share.
+    Finalized,
+}
 
 /// The state of one dispatch call, as stored in a slot.
 pub trait SlotState {
     /// Whether the call has ended, so that the slot needs no cleanup and can be reused.
     fn is_over(&self) -> bool;
-    /// Cleans up a call that its thread will never return to.
+    /// The owner of a call that has not ended.
+    fn owner(&self) -> Owner;
+    /// The bytes that abandoning the call could free.
+    fn size(&self) -> usize;
+    /// Ends a call that its thread is not expected to return to.
     fn abandon(&mut self);
+}
+
+struct Slot<T> {
+    state: T,
+    /// The number of the call among those of its thread; 0 once it is abandoned.
+    ticket: u64,
+    /// An address in the stack frame that began the call.
+    frame: usize,
+    is_displaced: bool,
 }
 
 /// The slots of one thread. Each library keeps this in a `thread_local`.
@@ -35,33 +62,72 @@ pub struct DispatchSlots<T: SlotState>(RefCell<SlotList<T>>);
 struct SlotList<T> {
     /// The id of the process that allocated the first slot. It differs from the current id in a forked child.
     process: u32,
-    /// Each slot, with the address of the stack frame that started its call.
-    all: Vec<(NonNull<T>, usize)>,
-    /// The address range of the thread's stack, looked up on first use.
-    stack: Option<Range<usize>>,
+    last_ticket: u64,
+    /// Leaked boxes that only the thread's exit frees, because an abandoned call may still read its slot's ticket.
+    all: Vec<NonNull<Slot<T>>>,
 }
 
 impl<T: SlotState> SlotList<T> {
-    /// Cleans up the lost calls, which a `longjmp` skipped: those that started at the depth of `frame` or deeper (at a
-    /// lower address). Only frames on the thread's own stack are compared. A client may use other stacks too, and
-    /// addresses on different stacks say nothing about nesting.
-    fn abandon_lost(&mut self, frame: usize) {
-        // SAFETY: the slot is a leaked box that only `drop` frees, and only this thread uses it.
-        let is_lost = |(slot, begun): &(NonNull<T>, usize)| *begun <= frame && unsafe { !slot.as_ref().is_over() };
-        // Check the process id second: it costs a system call, and lost calls are rare.
-        if !self.all.iter().any(is_lost) || self.process != std::process::id() {
-            return;
-        }
-        let stack = self.stack.get_or_insert_with(sys::stack);
-        for (slot, begun) in &mut self.all {
-            if *begun <= frame && stack.contains(begun) && stack.contains(&frame) {
-                // SAFETY: as above, and the frame that used this slot no longer exists.
-                let state = unsafe { slot.as_mut() };
-                if !state.is_over() {
-                    state.abandon();
-                }
+    fn slots(&mut self) -> impl Iterator<Item = &mut Slot<T>> {
+        // SAFETY: only this thread uses the slots, and a call keeps no reference to its slot while client code runs.
+        self.all.iter_mut().map(|slot| unsafe { slot.as_mut() })
+    }
+
+    fn unfinished(&mut self) -> impl Iterator<Item = &mut Slot<T>> {
+        self.slots().filter(|slot| !slot.state.is_over())
+    }
+
+    fn displaced(&mut self, owner: Owner) -> impl Iterator<Item = &mut Slot<T>> {
+        self.unfinished().filter(move |slot| slot.is_displaced && slot.state.owner() == owner)
+    }
+
+    /// Records that a call begins at `frame`. Every call does so, and so at most one has yet to be displaced there.
+    #[inline]
+    fn displace(&mut self, frame: usize) {
+        let Some(slot) = self.unfinished().find(|slot| slot.frame == frame && !slot.is_displaced) else { return };
+        slot.is_displaced = true;
+        let owner = slot.state.owner();
+        self.trim(owner);
+        // Another thread may have finalized a handle.
+        self.trim(Owner::Finalized);
+    }
+
+    /// Abandons the oldest displaced calls of `owner` that exceed the limit.
+    #[cold]
+    fn trim(&mut self, owner: Owner) {
+        let add = |(calls, bytes): (usize, usize), slot: &mut Slot<T>| {
+            (calls + 1, bytes.saturating_add(slot.state.size().max(CALL_BYTES)))
+        };
+        loop {
+            let (calls, bytes) = self.displaced(owner).fold((0, 0), add);
+            if calls <= KEPT_CALLS || bytes <= KEPT_BYTES {
+                return;
             }
+            let Some(oldest) = self.displaced(owner).min_by_key(|slot| slot.ticket) else { return };
+            oldest.ticket = 0;
+            oldest.state.abandon();
         }
+    }
+
+    /// Stores the state of a call that begins at `frame` in a free slot.
+    #[inline]
+    fn put(&mut self, state: T, frame: usize) -> Active<T> {
+        self.displace(frame);
+        self.last_ticket += 1;
+        let ticket = self.last_ticket;
+        let new = Slot { state, ticket, frame, is_displaced: false };
+        // SAFETY: as in `slots`.
+        if let Some(&slot) = self.all.iter().find(|slot| unsafe { slot.as_ref() }.state.is_over()) {
+            // SAFETY: a call that is over has nothing to drop, and no longer uses its slot.
+            unsafe { slot.write(new) };
+            return Active { slot, ticket };
+        }
+        if self.all.is_empty() {
+            self.process = std::process::id();
+        }
+        let slot = NonNull::from(Box::leak(Box::new(new)));
+        self.all.push(slot);
+        Active { slot, ticket }
     }
 }
 
@@ -74,160 +140,152 @@ impl<T: SlotState> Default for DispatchSlots<T> {
 impl<T: SlotState> DispatchSlots<T> {
     /// Creates an empty set of slots.
     pub const fn new() -> DispatchSlots<T> {
-        DispatchSlots(RefCell::new(SlotList { process: 0, all: Vec::new(), stack: None }))
+        DispatchSlots(RefCell::new(SlotList { process: 0, last_ticket: 0, all: Vec::new() }))
     }
 
-    /// Whether the caller is a signal handler that interrupted this thread while it was modifying the slots.
-    fn is_interrupted(&self) -> bool {
-        self.0.try_borrow_mut().is_err()
+    /// Runs `action` on this thread's slots, unless the thread has never dispatched, is exiting, or is in a signal
+    /// handler that has interrupted a change of the slots.
+    fn with_list(slots: &'static LocalKey<DispatchSlots<T>>, action: impl FnOnce(&mut SlotList<T>)) {
+        if heap::is_thread_prepared() {
+            let _ = slots.try_with(|slots| slots.0.try_borrow_mut().map(|mut list| action(&mut list)));
+        }
     }
 
-    /// Stores `state` in a free slot. The slot stays taken until the state reports that its call is over. `frame` is an
-    /// address in the stack frame that runs the callbacks.
-    pub fn put(&self, state: T, frame: usize) -> NonNull<T> {
-        let mut list = self.0.borrow_mut();
-        if !list.all.is_empty() {
-            list.abandon_lost(frame);
-        }
-        for (slot, begun) in &mut list.all {
-            // SAFETY: the slot is a leaked box that only `drop` frees, and a call that is over no longer uses it.
-            unsafe {
-                if slot.as_ref().is_over() {
-                    *begun = frame;
-                    slot.write(state);
-                    return *slot;
-                }
-            }
-        }
-        let slot = NonNull::from(Box::leak(Box::new(state)));
-        if list.all.is_empty() {
-            list.process = std::process::id();
-        }
-        list.all.push((slot, frame));
-        slot
+    /// Visits this thread's unfinished calls. The second argument says whether the call is displaced.
+    pub(crate) fn for_each(slots: &'static LocalKey<DispatchSlots<T>>, mut visit: impl FnMut(&mut T, bool)) {
+        Self::with_list(slots, |list| list.unfinished().for_each(|slot| visit(&mut slot.state, slot.is_displaced)));
+    }
+
+    /// Applies the limit of finalized handles, after this thread has finalized one.
+    pub(crate) fn trim_finalized(slots: &'static LocalKey<DispatchSlots<T>>) {
+        Self::with_list(slots, |list| list.trim(Owner::Finalized));
     }
 }
 
 impl<T: SlotState> Drop for DispatchSlots<T> {
     fn drop(&mut self) {
         let list = self.0.get_mut();
+        // A forked child leaves the cleanup to its exit, because a lock may belong to a thread that it lacks.
         if list.all.is_empty() || list.process != std::process::id() {
             return;
         }
-        for (slot, _) in list.all.drain(..) {
+        list.unfinished().for_each(|slot| slot.state.abandon());
+        for slot in list.all.drain(..) {
             // SAFETY: the slot is a leaked box, and the thread that used it is exiting.
-            let mut state = unsafe { Box::from_raw(slot.as_ptr()) };
-            if !state.is_over() {
-                state.abandon();
-            }
+            drop(unsafe { Box::from_raw(slot.as_ptr()) });
         }
     }
 }
 
-/// A pointer to the slot of a running dispatch call. Only that call uses it, and only until the call is over.
-pub struct Active<T>(NonNull<T>);
-
-impl<T> Clone for Active<T> {
-    fn clone(&self) -> Active<T> {
-        *self
-    }
+/// A dispatch call's reference to its slot.
+pub struct Active<T> {
+    slot: NonNull<Slot<T>>,
+    ticket: u64,
 }
-
-impl<T> Copy for Active<T> {}
 
 impl<T: SlotState + 'static> Active<T> {
     /// Creates the state of a dispatch call and stores it in one of this thread's slots.
+    #[inline]
     pub fn begin(
         slots: &'static LocalKey<DispatchSlots<T>>,
-        state: impl FnOnce() -> Result<T, Status>,
+        state: impl FnOnce() -> Result<T, Status> + Copy,
     ) -> Result<Active<T>, Status> {
         heap::prepare_thread()?;
         let mut begun = Err(Status::Library);
         // The address of `begun` identifies the caller's frame, because its offset from that frame is constant.
         let frame = (&raw const begun).addr();
         catch_panics(|| {
-            begun = match slots.try_with(DispatchSlots::is_interrupted) {
-                Ok(true) => Err(Status::TryAgain),
-                Ok(false) => state().map(|state| Active(slots.with(|slots| slots.put(state, frame)))),
-                // The thread is exiting and its slots are already destroyed. Dispatching is still allowed, so leak a
-                // slot.
-                Err(_) => state().map(|state| Active(NonNull::from(Box::leak(Box::new(state))))),
-            };
+            let in_slot = slots.try_with(|slots| match slots.0.try_borrow_mut() {
+                Ok(mut list) => state().map(|state| list.put(state, frame)),
+                // A signal handler has interrupted this thread while it was modifying the slots.
+                Err(_) => Err(Status::TryAgain),
+            });
+            begun = in_slot.unwrap_or_else(|_| state().map(Active::leak));
             Status::Ok
         });
         begun
     }
 
-    /// The state of the call.
-    pub fn state(&mut self) -> &mut T {
-        // SAFETY: a slot is used by one call at a time, and only by its own thread.
-        unsafe { self.0.as_mut() }
+    /// A thread may still dispatch while it exits, after its slots are destroyed.
+    #[cold]
+    fn leak(state: T) -> Active<T> {
+        let slot = Box::new(Slot { state, ticket: 1, frame: 0, is_displaced: false });
+        Active { slot: NonNull::from(Box::leak(slot)), ticket: 1 }
+    }
+
+    /// The state of the call, or `None` if the call has been abandoned.
+    #[inline]
+    pub fn state(&mut self) -> Option<&mut T> {
+        // SAFETY: the slot lives as long as its thread, and only that thread uses it.
+        let slot = unsafe { self.slot.as_mut() };
+        (slot.ticket == self.ticket).then_some(&mut slot.state)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::rc::Rc;
+
     use super::*;
-    use std::sync::atomic::{AtomicU32, Ordering};
-    use std::sync::Arc;
 
-    struct Counted(Option<Arc<AtomicU32>>);
+    /// A call that is unfinished as long as it holds its reference.
+    struct Call(Option<Rc<()>>, Owner, usize);
 
-    impl SlotState for Counted {
+    impl SlotState for Call {
         fn is_over(&self) -> bool {
             self.0.is_none()
         }
 
+        fn owner(&self) -> Owner {
+            self.1
+        }
+
+        fn size(&self) -> usize {
+            self.2
+        }
+
         fn abandon(&mut self) {
-            if let Some(count) = self.0.take() {
-                count.fetch_add(1, Ordering::Relaxed);
-            }
+            self.0 = None;
         }
     }
 
-    thread_local! {
-        static SLOTS: DispatchSlots<Counted> = const { DispatchSlots::new() };
+    fn put(slots: &DispatchSlots<Call>, owner: Owner, size: usize, frame: usize) -> Active<Call> {
+        slots.0.borrow_mut().put(Call(Some(Rc::new(())), owner, size), frame)
+    }
+
+    fn intact(calls: &mut [Active<Call>]) -> Vec<usize> {
+        (0..calls.len()).filter(|at| calls[*at].state().is_some()).collect()
     }
 
     #[test]
-    fn unfinished_calls_are_abandoned_at_thread_exit() {
-        let count = Arc::new(AtomicU32::new(0));
-        let given = Arc::clone(&count);
-        let thread = std::thread::spawn(move || {
-            SLOTS.with(|slots| {
-                // The frame addresses 2 and 1 are outside the thread's stack, so `put` itself abandons no call.
-                let mut first = slots.put(Counted(Some(Arc::clone(&given))), 2);
-                let second = slots.put(Counted(Some(Arc::clone(&given))), 1);
-                assert_ne!(first, second);
-                // SAFETY: the slot belongs to this thread.
-                unsafe { first.as_mut() }.0 = None;
-                assert_eq!(slots.put(Counted(Some(given)), 2), first);
-            });
-        });
-        thread.join().expect("no panic");
-        assert_eq!(count.load(Ordering::Relaxed), 2);
+    fn a_finished_call_frees_its_slot_and_the_threads_exit_ends_the_others() {
+        let slots = DispatchSlots::new();
+        let [mut first, mut second] = [2, 1].map(|frame| put(&slots, Owner::Handle(1), 0, frame));
+        first.state().expect("it is intact").0 = None;
+        assert_eq!(put(&slots, Owner::Handle(1), 0, 2).slot, first.slot);
+        let reference = Rc::downgrade(second.state().and_then(|call| call.0.as_ref()).expect("it is unfinished"));
+        drop(slots);
+        assert!(reference.upgrade().is_none());
     }
 
     #[test]
-    fn calls_skipped_by_longjmp_are_abandoned_by_the_next_dispatch() {
-        let count = Arc::new(AtomicU32::new(0));
-        let given = Arc::clone(&count);
-        let thread = std::thread::spawn(move || {
-            let here = (&raw const given).addr();
-            let abandoned = || given.load(Ordering::Relaxed);
-            SLOTS.with(|slots| {
-                let put = |frame| slots.put(Counted(Some(Arc::clone(&given))), frame);
-                put(here);
-                put(here - 64);
-                assert_eq!(abandoned(), 0, "a nested dispatch must not abandon a call");
-                put(usize::MAX);
-                assert_eq!(abandoned(), 0, "a dispatch on another stack must not abandon a call");
-                put(here - 64);
-                assert_eq!(abandoned(), 1);
-                put(here);
-                assert_eq!(abandoned(), 3);
-            });
-        });
-        thread.join().expect("no panic");
+    fn calls_at_different_addresses_or_of_different_handles_stay_intact() {
+        let slots = DispatchSlots::new();
+        let mut calls = Vec::from_iter((0..2000).map(|frame| put(&slots, Owner::Handle(1), 1 << 30, frame)));
+        calls.extend((2..2002).map(|handle| put(&slots, Owner::Handle(handle), 1 << 30, 5000)));
+        assert_eq!(intact(&mut calls).len(), 4000);
+    }
+
+    #[test]
+    fn only_the_oldest_displaced_calls_beyond_the_limit_are_abandoned() {
+        for (owner, size, kept) in
+            [(Owner::Handle(1), 10, 1024), (Owner::Handle(1), 1 << 18, 32), (Owner::Finalized, 1 << 30, 16)]
+        {
+            let slots = DispatchSlots::new();
+            let mut calls = Vec::from_iter((0..1500).map(|_| put(&slots, owner, size, 1)));
+            // The last call is not displaced.
+            assert_eq!(intact(&mut calls), Vec::from_iter(1499 - kept..1500));
+            assert_eq!(slots.0.borrow().all.len(), kept + 1, "the slots of abandoned calls must be reused");
+        }
     }
 }

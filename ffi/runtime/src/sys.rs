@@ -1,5 +1,4 @@
-//! Wrappers for libc: thread cancellation state, stack bounds and randomness. None of these calls is a cancellation
-//! point.
+//! Wrappers for libc: thread cancellation state and randomness. None of these calls is a cancellation point.
 
 extern "C" {
     fn pthread_setcancelstate(state: libc::c_int, old: *mut libc::c_int) -> libc::c_int;
@@ -28,25 +27,6 @@ impl Drop for CancelDisabled {
         // SAFETY: restores the flag of this thread.
         unsafe { pthread_setcancelstate(self.0, &raw mut old) };
     }
-}
-
-/// Returns the address range of the calling thread's stack, or an empty range if it cannot be determined.
-pub fn stack() -> std::ops::Range<usize> {
-    let mut attributes = std::mem::MaybeUninit::uninit();
-    let (mut start, mut size) = (std::ptr::null_mut(), 0);
-    // SAFETY: the first call initializes the attributes, the second reads them, and the third frees them. All outputs
-    // are local variables.
-    unsafe {
-        if libc::pthread_getattr_np(libc::pthread_self(), attributes.as_mut_ptr()) != 0 {
-            return 0..0;
-        }
-        let known = libc::pthread_attr_getstack(attributes.as_ptr(), &raw mut start, &raw mut size) == 0;
-        libc::pthread_attr_destroy(attributes.as_mut_ptr());
-        if !known {
-            return 0..0;
-        }
-    }
-    start.addr()..start.addr() + size
 }
 
 /// Returns random bits, or bits derived from the process id if getrandom(2) fails.

@@ -1,9 +1,13 @@
 //! Synchronous calls: one request at a time, and its reply from the reply area.
+//!
+//! A call in the request ring buffer waits behind the client's queued messages. So the calls of the messaging services
+//! are posted in the control page instead, if the daemon supports that, or follow a barrier that is.
 
 use std::sync::atomic::Ordering;
 
-use evensong_proto::{fallible, Status};
-use evensong_shm::{futex_wait, signal};
+use evensong_proto::request::{self, kind};
+use evensong_proto::{fallible, is_later_call, Status, POSTED_ARGUMENTS_MAX};
+use evensong_shm::{futex_wait, signal, CallSlot};
 
 use crate::channel::{Channel, Deadline};
 use crate::mutex::CheckedMutex;
@@ -34,9 +38,19 @@ impl Calls {
             // This is not a signal handler, but a forked child that has timed out waiting for the lock.
             return Err(Status::TryAgain);
         }
-        // Take the call number atomically, because a signal handler may interrupt this code. 0 is not a valid number.
-        let next = || channel.control().call_seq().fetch_add(1, Ordering::Relaxed).wrapping_add(1);
-        let number = Some(next()).filter(|number| *number != 0).unwrap_or_else(next);
+        if channel.memory.layout().has_posted_calls() {
+            if request::is_postable(request.header.kind) && request.arguments.len() <= POSTED_ARGUMENTS_MAX {
+                return post(channel, request.header.kind, request.arguments, deadline);
+            }
+            if request::needs_barrier(&request.header) && channel.has_queued_requests() {
+                match post(channel, kind::BARRIER, &[], deadline)? {
+                    (Status::Ok, _) => {}
+                    // The caller must not take this for the daemon's answer to its own request.
+                    (refusal, _) => return Err(refusal),
+                }
+            }
+        }
+        let number = next_number(channel);
         request.header.b = number;
         // This request waits behind the client's earlier ones, whose events might not fit into the event ring buffer.
         // If this is the only thread that dispatches, the client cannot read events until the call returns. The flag
@@ -52,6 +66,28 @@ impl Calls {
         waits.store(u32::from(nested), Ordering::Relaxed);
         reply
     }
+}
+
+/// Takes the call number atomically, because a signal handler may interrupt this code. 0 is not a valid number.
+fn next_number(channel: &Channel) -> u32 {
+    let next = || channel.control().call_seq().fetch_add(1, Ordering::Relaxed).wrapping_add(1);
+    Some(next()).filter(|number| *number != 0).unwrap_or_else(next)
+}
+
+/// Makes a call through the call slot.
+fn post(channel: &Channel, kind: u16, arguments: &[u8], deadline: Deadline) -> Result<(Status, Vec<u8>), Status> {
+    if channel.is_disconnected() {
+        return Err(Status::Library);
+    }
+    let number = next_number(channel);
+    if CallSlot(channel.control()).post(number, kind, arguments) {
+        channel.wake_daemon();
+        if channel.is_disconnected() {
+            return Err(Status::Library);
+        }
+    }
+    wait_for_reply(channel, number, deadline)?;
+    read_reply(channel, number)
 }
 
 fn wait_for_reply(channel: &Channel, number: u32, deadline: Deadline) -> Result<(), Status> {
@@ -99,7 +135,7 @@ fn read_reply(channel: &Channel, number: u32) -> Result<(Status, Vec<u8>), Statu
 }
 
 /// Whether the call `number` has been answered. This is true if `last`, the number of the call that the daemon answered
-/// last, equals `number` or comes after it. The numbers wrap around.
+/// last, equals `number` or comes after it.
 fn is_answered(last: u32, number: u32) -> bool {
-    last.wrapping_sub(number) < u32::MAX / 2
+    !is_later_call(number, last)
 }

@@ -10,12 +10,13 @@ use evensong_shm::{Control, Memory};
 
 use crate::activity::Activity;
 use crate::fork::Creator;
+use crate::snapshot::MovableMemory;
 use crate::sys;
 
 /// What the sending, calling and dispatching parts of a connection have in common.
 pub struct Channel {
-    socket: sys::Socket,
-    pub memory: Memory,
+    pub socket: sys::Socket,
+    pub memory: MovableMemory,
     pub creator: Creator,
     pub activity: Activity,
     /// How long a call waits for the daemon. The C libraries have no limit, as in corosync.
@@ -37,13 +38,14 @@ impl Deadline {
 // SAFETY: only `memory` is not `Sync`, and this crate orders all access to its areas, which are disjoint. Requests are
 // written under the lock of `RequestQueue`. Events are read under the lock of `EventQueue`, or by the one `Dispatch`
 // that has claimed them. A zero-copy block has one owner at a time. This process never writes to the reply area.
+// The memory moves only while the process has a single thread.
 unsafe impl Sync for Channel {}
 
 impl Channel {
     pub fn new(socket: OwnedFd, memory: Memory) -> Channel {
         Channel {
             socket: sys::Socket::new(socket),
-            memory,
+            memory: MovableMemory::new(memory),
             creator: Creator::current(),
             activity: Activity::default(),
             timeout: None,
@@ -76,6 +78,17 @@ impl Channel {
     #[inline]
     pub fn must_read(&self) -> bool {
         self.control().event_backlog().load(Ordering::Relaxed) > 1
+    }
+
+    /// Whether the daemon accepts no message from this client at present.
+    #[inline]
+    pub fn is_paused(&self) -> bool {
+        self.must_read() || self.control().sends_paused().load(Ordering::Relaxed) != 0
+    }
+
+    /// Whether the request ring buffer has records that the daemon has not released.
+    pub fn has_queued_requests(&self) -> bool {
+        self.control().request_head().load(Ordering::Relaxed) != self.control().request_tail().load(Ordering::Relaxed)
     }
 
     #[inline]
@@ -125,7 +138,7 @@ impl Channel {
 
 impl AsFd for Channel {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        // SAFETY: the socket is open as long as `self` exists.
+        // SAFETY: the socket is open as long as `self` exists, or until `Connection::close`, whose caller rules this out.
         unsafe { BorrowedFd::borrow_raw(self.fd()) }
     }
 }

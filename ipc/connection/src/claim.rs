@@ -9,6 +9,9 @@ use std::ptr::NonNull;
 use evensong_proto::{RecordHeader, Status};
 use evensong_shm::zero_copy::Block;
 
+/// The spare bytes behind a message. Some callbacks write a terminating zero there, which corosync's libraries bear.
+pub const TERMINATOR: u32 = 1;
+
 /// The part of the shared memory that an event occupies. Not `Copy`, so a claim is released once.
 #[derive(Debug)]
 pub enum Claim {
@@ -18,6 +21,8 @@ pub enum Claim {
     Block(Block),
     /// The dispatch call has its own copy of the event.
     Nothing,
+    /// In a forked child, the parent's claim. If `is_record` is true, that was a [`Claim::Record`].
+    Inherited { is_record: bool },
 }
 
 /// A claimed event. Its holder has exclusive use of `header.len` bytes at `body` until it releases the claim.
@@ -38,9 +43,16 @@ struct Unit {
 pub struct CopyBuffer(Vec<Unit>);
 
 impl CopyBuffer {
-    /// Returns `len` uninitialized bytes, which are valid until the next call.
+    /// The bytes that it has allocated.
+    pub fn size(&self) -> usize {
+        self.0.capacity() * size_of::<Unit>()
+    }
+
+    /// Returns `len` uninitialized bytes and the [`TERMINATOR`], which are valid until the next call.
     pub fn reserve(&mut self, len: u32) -> Result<NonNull<u8>, Status> {
-        self.0.try_reserve(len as usize / size_of::<Unit>() + 1).map_err(|_| Status::NoMemory)?;
+        self.0
+            .try_reserve((len + TERMINATOR).div_ceil(size_of::<Unit>() as u32) as usize)
+            .map_err(|_| Status::NoMemory)?;
         Ok(NonNull::from(self.0.spare_capacity_mut()).cast())
     }
 }

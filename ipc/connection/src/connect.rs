@@ -67,7 +67,7 @@ pub fn hello(service: Service) -> Hello {
     // them. It may do so after it has connected, so services without bulk data never ask for large ones.
     let has_bulk_data = matches!(service, Service::Cpg | Service::Evs | Service::Saf);
     let size = if has_bulk_data && !sys::locks_memory() { 0 } else { Hello::SMALL_BUFFERS };
-    let flags = Hello::COUNTS_WAKEUPS | size;
+    let flags = Hello::COUNTS_WAKEUPS | Hello::SPARE_BYTE | Hello::POSTED_CALLS | size;
     Hello { version_min: VERSION, version_max: VERSION, service: service as u32, pid: std::process::id(), flags }
 }
 

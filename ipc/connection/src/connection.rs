@@ -164,6 +164,20 @@ impl Connection {
         self.channel.shut_down();
     }
 
+    /// Closes the descriptor of a connection that has been shut down. The memory stays valid until drop.
+    ///
+    /// # Safety
+    /// No other thread is using the connection, and it is not borrowed as a descriptor, now or later.
+    pub unsafe fn close(&self) {
+        // SAFETY: this function's contract.
+        unsafe { self.channel.socket.close() };
+    }
+
+    /// The size of the shared memory in bytes.
+    pub fn memory_size(&self) -> usize {
+        self.channel.memory.layout().size as usize
+    }
+
     /// Sends a request that has no reply. `CS_ERR_TRY_AGAIN` under backpressure.
     ///
     /// Callers cannot set header flags, here or in [`Connection::call`]. With those they could forge a zero-copy

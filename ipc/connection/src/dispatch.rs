@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 use evensong_proto::event::{self, kind};
 use evensong_proto::{RecordHeader, Status};
 
-use crate::claim::{Claim, Claimed, CopyBuffer};
+use crate::claim::{Claim, Claimed, CopyBuffer, TERMINATOR};
 use crate::event::{Decode, Record};
 use crate::events::EventQueue;
 use crate::mutex::CheckedGuard;
 use crate::reassembly::Progress;
+use crate::snapshot::Snapshot;
 use crate::{readiness, sys, Connection};
 
 /// How long a call waits for events from the daemon's backlog before it checks the backlog again. Another thread may
@@ -81,10 +82,12 @@ pub struct Dispatch<'c> {
     mode: Mode,
     /// The event that was delivered last.
     current: Option<Claim>,
+    /// Where its body is.
+    body: NonNull<[u8]>,
     /// Its body, if it was copied.
     copy: CopyBuffer,
-    /// Its body, if it was reassembled.
-    reassembled: Option<Box<[u8]>>,
+    /// Its body, if it was reassembled. The spare capacity is for the [`TERMINATOR`].
+    reassembled: Option<Vec<u8>>,
     /// Whether this call is limited to one event by its mode, and has delivered that event.
     complete: bool,
     /// Whether this call has taken some fragments of a message, and more are to come.
@@ -92,6 +95,9 @@ pub struct Dispatch<'c> {
     /// Whether the socket's readiness needs no update on drop.
     finished: bool,
 }
+
+// SAFETY: `body` points to memory that the call owns or has claimed, and claims belong to no thread.
+unsafe impl Send for Dispatch<'_> {}
 
 /// An event, with the lock under which it was claimed.
 type Locked<'c> = (CheckedGuard<'c, EventQueue>, Claimed);
@@ -104,6 +110,7 @@ impl<'c> Dispatch<'c> {
             connection,
             mode,
             current: None,
+            body: NonNull::slice_from_raw_parts(NonNull::dangling(), 0),
             copy: CopyBuffer::default(),
             reassembled: None,
             complete: false,
@@ -143,10 +150,11 @@ impl<'c> Dispatch<'c> {
                 Next::Done => return Ok(Next::Done),
             },
         };
+        self.body = NonNull::slice_from_raw_parts(body, header.len as usize);
         // SAFETY: the range is `self.copy`, `self.reassembled`, or shared memory that the claim `self.current` protects
         // from other threads and from the daemon. All stay valid until `self` is used again, and `self` stays borrowed
         // for `'e`. `'c` keeps the shared memory mapped.
-        let body = unsafe { std::slice::from_raw_parts_mut(body.as_ptr(), header.len as usize) };
+        let body = unsafe { self.body.as_mut() };
         Ok(Next::Event(inspect(Record { header, body })))
     }
 
@@ -154,6 +162,33 @@ impl<'c> Dispatch<'c> {
     #[inline]
     pub fn has_event(&self) -> bool {
         self.current.is_some()
+    }
+
+    /// The bytes that the call has allocated for its events.
+    pub fn size(&self) -> usize {
+        self.copy.size() + self.reassembled.as_ref().map_or(0, Vec::capacity)
+    }
+
+    /// Copies the current event before a fork. Returns `None` if it is not in the shared memory, or if there is no
+    /// memory for the copy.
+    pub fn snapshot(&self) -> Option<Snapshot> {
+        let Some(Claim::Record | Claim::Block(_)) = self.current else { return None };
+        // SAFETY: the body is in the shared memory, and another byte follows it there.
+        unsafe { Snapshot::take(self.body.cast(), self.body.len() + TERMINATOR as usize) }
+    }
+
+    /// In a forked child, leaves the release of the current event to the parent, and makes the event private.
+    ///
+    /// # Safety
+    /// `snapshot` is the result of [`Dispatch::snapshot`] at this fork. The process has only this thread, which is
+    /// running no other function of the connection.
+    pub unsafe fn inherit(&mut self, snapshot: Option<Snapshot>) {
+        let Some(claim @ (Claim::Record | Claim::Block(_))) = &mut self.current else { return };
+        *claim = Claim::Inherited { is_record: matches!(claim, Claim::Record) };
+        if let Some(snapshot) = snapshot {
+            // SAFETY: this function's contract.
+            unsafe { self.connection.channel.memory.privatize(snapshot) };
+        }
     }
 
     /// Releases the current event but leaves the socket alone, for a thread that ends inside a callback.
@@ -231,7 +266,7 @@ impl<'c> Dispatch<'c> {
             // A dropped fragment counts as an event, so it ends a call that is limited to one event.
             Progress::Stray => self.count_event(),
             Progress::Complete(message) => {
-                let message = &mut **self.reassembled.insert(message.into_boxed_slice());
+                let message = &mut **self.reassembled.insert(message);
                 let header = RecordHeader { len: message.len() as u32, kind: kind::CPG_DELIVER, flags: 0, ..header };
                 return Ok(Some(Claimed { header, body: NonNull::from(message).cast() }));
             }

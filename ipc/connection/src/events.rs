@@ -12,7 +12,7 @@ use evensong_shm::zero_copy::Block;
 use evensong_shm::{signal, Consumer, Control, EventPosition, Held, Memory, Record};
 
 use crate::channel::Channel;
-use crate::claim::{Claim, Claimed, CopyBuffer};
+use crate::claim::{Claim, Claimed, CopyBuffer, TERMINATOR};
 use crate::readiness::Readiness;
 use crate::reassembly::PartialMessage;
 use crate::sys;
@@ -190,7 +190,17 @@ impl EventQueue {
             Claim::Record => self.held = Held::NONE,
             Claim::Block(block) => zero_copy.free(channel, block),
             Claim::Nothing => {}
+            Claim::Inherited { is_record } => self.release_inherited(channel, is_record),
         }
+    }
+
+    /// The parent releases the shared memory, and may have dispatched further events since the fork.
+    #[cold]
+    fn release_inherited(&mut self, channel: &Channel, is_record: bool) {
+        if is_record {
+            self.held = Held::NONE;
+        }
+        self.resume(channel);
     }
 
     /// Called after an event is taken and before its callback runs, because the callback or another thread may poll the
@@ -280,7 +290,7 @@ fn block_of(channel: &Channel, record: &Record) -> Option<Block> {
         }
         _ => return None,
     };
-    (at.checked_add(len)? <= channel.memory.zero_copy().size()).then_some(Block { at, len })
+    (at.checked_add(len)?.checked_add(TERMINATOR)? <= channel.memory.zero_copy().size()).then_some(Block { at, len })
 }
 
 /// Ends the connection. That wakes the client's other threads, and makes the daemon remove it from its groups.

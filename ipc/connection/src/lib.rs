@@ -1,8 +1,8 @@
 //! The client side of the native IPC. This crate is internal and changes without notice: use `evensong-client`.
 //!
 //! A [`Connection`] serves one service. [`cpg`] and [`evs`] send messages on it, and a [`Dispatch`] receives its
-//! events, which borrow the shared memory. [`Session`] is a shorthand for the control services. No function is
-//! `unsafe`. The daemon is trusted not to modify an event that it has published, and everything else is validated.
+//! events, which borrow the shared memory. [`Session`] is a shorthand for the control services. The daemon is
+//! trusted not to modify an event that it has published, and everything else is validated.
 //!
 //! ```no_run
 //! use std::io::IoSlice;
@@ -45,6 +45,7 @@ mod reassembly;
 mod receiver;
 mod requests;
 mod session;
+mod snapshot;
 mod sys;
 #[cfg(test)]
 mod tests;
@@ -59,4 +60,5 @@ pub use fork::lock_with_timeout;
 pub use mutex::{CheckedGuard, CheckedMutex};
 pub use receiver::Receiver;
 pub use session::Session;
+pub use snapshot::Snapshot;
 pub use sys::{pause, secure_env, RETRY_PAUSE};

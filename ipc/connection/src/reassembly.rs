@@ -5,6 +5,8 @@
 
 use evensong_proto::{Part, Status};
 
+use crate::claim::TERMINATOR;
+
 /// The result of adding a fragment.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Progress {
@@ -27,7 +29,9 @@ impl PartialMessage {
     /// leaves no gap in the client's messages.
     pub fn begin(&mut self, total: u32) -> Result<(), Status> {
         *self = PartialMessage::default();
-        self.bytes.try_reserve_exact(total as usize).map_err(|_| Status::NoMemory)?;
+        self.bytes
+            .try_reserve_exact((total as usize).saturating_add(TERMINATOR as usize))
+            .map_err(|_| Status::NoMemory)?;
         self.total = total as usize;
         Ok(())
     }

@@ -90,7 +90,7 @@ impl RequestQueue {
     /// the request; after any other error it may have.
     #[inline(always)]
     pub fn send(&self, channel: &Channel, request: Request<'_>) -> Result<(), Status> {
-        self.check_backlog(channel)?;
+        self.check_pause(channel)?;
         if self.call_waiting.load(Ordering::Relaxed) || !self.try_send(channel, request)? {
             self.retry(channel, request.header, request.arguments, request.message)?;
         }
@@ -103,7 +103,7 @@ impl RequestQueue {
     /// As [`RequestQueue::send`], without any waiting.
     #[inline(always)]
     pub fn send_now(&self, channel: &Channel, request: Request<'_>) -> Result<(), Status> {
-        self.check_backlog(channel)?;
+        self.check_pause(channel)?;
         let is_sent = !self.call_waiting.load(Ordering::Relaxed) && self.try_send(channel, request)?;
         is_sent.then_some(()).ok_or(Status::TryAgain)
     }
@@ -158,18 +158,18 @@ impl RequestQueue {
         result
     }
 
-    /// Fails while the backlog of events is so long that the client must read before it sends.
+    /// Fails while the daemon accepts no messages, as when the client must first read its backlog of events.
     #[inline]
-    pub fn check_backlog(&self, channel: &Channel) -> Result<(), Status> {
-        if !channel.must_read() {
+    pub fn check_pause(&self, channel: &Channel) -> Result<(), Status> {
+        if !channel.is_paused() {
             return Ok(());
         }
-        self.reject_for_backlog(channel)
+        self.reject_for_pause(channel)
     }
 
     #[cold]
-    fn reject_for_backlog(&self, channel: &Channel) -> Result<(), Status> {
-        // A dead daemon never clears `event_backlog`, so check that it is alive.
+    fn reject_for_pause(&self, channel: &Channel) -> Result<(), Status> {
+        // A dead daemon never ends the pause, so check that it is alive.
         self.writer.lock(&channel.creator).ok_or(Status::TryAgain)?.check_liveness(channel)?;
         Err(Status::TryAgain)
     }

@@ -7,7 +7,7 @@ use std::ffi::{CStr, OsStr, OsString};
 use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd, RawFd};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -31,24 +31,36 @@ pub fn cpu() -> u32 {
 
 /// A socket whose closing is not a cancellation point. That is needed because any library call may drop the last
 /// reference to the connection, and so close its socket.
-pub struct Socket(RawFd);
+pub struct Socket(AtomicI32);
 
 impl Socket {
     /// Takes ownership of the descriptor.
     pub fn new(fd: OwnedFd) -> Socket {
-        Socket(fd.into_raw_fd())
+        Socket(AtomicI32::new(fd.into_raw_fd()))
     }
 
-    /// The descriptor, valid as long as `self` lives.
+    /// The descriptor, or -1 after [`Socket::close`].
+    #[inline]
     pub fn fd(&self) -> RawFd {
-        self.0
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Closes the descriptor.
+    ///
+    /// # Safety
+    /// No earlier result of [`Socket::fd`] is used afterwards.
+    pub unsafe fn close(&self) {
+        if let fd @ 0.. = self.0.swap(-1, Ordering::Relaxed) {
+            // SAFETY: `self` owned the descriptor.
+            unsafe { libc::syscall(libc::SYS_close, fd) };
+        }
     }
 }
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // SAFETY: `self` owns the descriptor, which is not used after this.
-        unsafe { libc::syscall(libc::SYS_close, self.0) };
+        // SAFETY: the descriptor is used only while its socket exists.
+        unsafe { self.close() };
     }
 }
 

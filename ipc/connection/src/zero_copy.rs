@@ -8,6 +8,7 @@ use evensong_shm::zero_copy::{self, Block};
 use evensong_shm::{futex_wait, futex_wake, signal};
 
 use crate::channel::Channel;
+use crate::claim::TERMINATOR;
 
 /// Longest wait for free units before a message goes through the request ring buffer.
 /// The wait is cheaper than the second copy that such a message needs.
@@ -24,6 +25,10 @@ pub struct Allocator {
 impl Allocator {
     /// Allocates a block for one message. Waits briefly if another thread is likely to free one.
     pub fn allocate(&self, channel: &Channel, len: u32) -> Option<Block> {
+        self.allocate_units(channel, len + TERMINATOR).map(|block| Block { len, ..block })
+    }
+
+    fn allocate_units(&self, channel: &Channel, len: u32) -> Option<Block> {
         if let Some(block) = zero_copy::allocate(&channel.memory, len) {
             return Some(block);
         }
@@ -48,7 +53,12 @@ impl Allocator {
         }
     }
 
+    /// Frees a block of [`Allocator::allocate`].
     pub fn free(&self, channel: &Channel, block: Block) {
+        self.free_units(channel, Block { len: block.len + TERMINATOR, ..block });
+    }
+
+    fn free_units(&self, channel: &Channel, block: Block) {
         let control = channel.control();
         if self.stalled.load(Ordering::Relaxed) {
             self.stalled.store(false, Ordering::Relaxed);
@@ -73,6 +83,6 @@ impl Allocator {
     /// Frees a block of [`Allocator::reserve`].
     pub fn unreserve(&self, channel: &Channel, block: Block) {
         self.reserved.fetch_sub(block.len.div_ceil(LOAN_LARGE), Ordering::Relaxed);
-        self.free(channel, block);
+        self.free_units(channel, block);
     }
 }

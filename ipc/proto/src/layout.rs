@@ -30,6 +30,7 @@
 //! | 896 | daemon | requests: the quota, in bytes of the ring buffer that the client should use; 0: all |
 //! | 960 | client | events: 1 = the client dispatches without waiting for the socket |
 //! | 1024 | daemon | events: 1 = the daemon has a backlog; 2 = the client must read before it sends |
+//! | 1028 | daemon | requests: 1 = the client must not send messages, because a call waits or the daemon stops |
 //! | 1088 | daemon | zero-copy: 1 = the daemon delivers the client's own messages by reference |
 //! | 1092 | daemon | smallest message that the client may *offer* for reading in place; 0: no offers, as in 0.1.0 |
 //! | 1152 | client | zero-copy: bitmap of the allocated units (several words) |
@@ -37,6 +38,7 @@
 //! | 1220 | client | zero-copy: 1 = a client thread sleeps on the word above |
 //! | 1280 | both | state of the offer (futex); see `ipc/shm/src/offer.rs` |
 //! | 1284 | both | 1 = a client thread sleeps on the word above |
+//! | 2048 | client | posted call: its number, kind and length, and its arguments; see `ipc/shm/src/call_slot.rs` |
 
 /// First word of a handshake and of the control page ("evs1").
 pub const MAGIC: u32 = 0x6576_7331;
@@ -93,6 +95,7 @@ pub mod offset {
     pub const EVENT_LOOKS: usize = 960;
     /// Whether the daemon has a backlog of events, and whether the client must read before it sends.
     pub const EVENT_FOLLOWS: usize = 1024;
+    pub const SENDS_PAUSED: usize = 1028;
     /// Whether the daemon delivers the client's own messages by reference.
     pub const LOANS_OPEN: usize = 1088;
     pub const OFFER_MIN: usize = 1092;
@@ -101,6 +104,19 @@ pub mod offset {
     pub const LOANS_WANTED: usize = 1220;
     pub const OFFER_STATE: usize = 1280;
     pub const OFFER_WAITING: usize = 1284;
+    pub const POSTED_NUMBER: usize = 2048;
+    pub const POSTED_KIND: usize = 2052;
+    pub const POSTED_LEN: usize = 2056;
+    pub const POSTED_ARGUMENTS: usize = 2060;
+}
+
+/// The most bytes of arguments that a posted call can have.
+pub const POSTED_ARGUMENTS_MAX: usize = 256;
+
+/// Whether the call `number` comes after the call `other`. The numbers wrap around.
+#[inline]
+pub fn is_later_call(number: u32, other: u32) -> bool {
+    other.wrapping_sub(number) >= u32::MAX / 2
 }
 
 /// Largest message that travels unfragmented, in bytes: the value of corosync's `cpg_max_atomic_msgsize_get` (1 MiB
@@ -184,6 +200,35 @@ impl RecordHeader {
 /// record that the reader holds.
 pub const KIND_JUMP: u16 = 0;
 
+/// The encoding of the length in the headers of one ring buffer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Framing {
+    /// As [`RecordHeader`] describes it.
+    Plain,
+    /// The first byte is unused, and the next three hold the length in little-endian order. Some callbacks write a
+    /// terminating zero behind their message, where the next header may begin.
+    SpareByte,
+}
+
+const _: () = assert!(MAX_BODY < 1 << 24, "every length must fit into three bytes");
+
+impl Framing {
+    /// Encodes a header.
+    #[inline]
+    pub fn encode(self, header: RecordHeader) -> [u8; RECORD_HEADER as usize] {
+        let len = if self == Framing::SpareByte { (header.len << 8).to_le() } else { header.len };
+        RecordHeader { len, ..header }.to_bytes()
+    }
+
+    /// Decodes a header.
+    #[inline]
+    pub fn decode(self, bytes: &[u8; RECORD_HEADER as usize]) -> RecordHeader {
+        let header = RecordHeader::from_bytes(bytes);
+        let len = if self == Framing::SpareByte { u32::from_le(header.len) >> 8 } else { header.len };
+        RecordHeader { len, ..header }
+    }
+}
+
 /// First message on the socket, client to daemon.
 ///
 /// | offset | width | field |
@@ -205,7 +250,7 @@ pub struct Hello {
     pub service: u32,
     /// The client's process id in its own pid namespace.
     pub pid: u32,
-    /// [`Hello::COUNTS_WAKEUPS`], [`Hello::SMALL_BUFFERS`] and [`Hello::COMMAND`]; 0 up to 0.4.0.
+    /// The flags that [`Hello`] defines; 0 up to 0.4.0.
     pub flags: u32,
 }
 
@@ -219,6 +264,10 @@ impl Hello {
     pub const SMALL_BUFFERS: u32 = 2;
     /// The client is one of evensong's commands, for which the daemon keeps a reserve beyond its limits.
     pub const COMMAND: u32 = 4;
+    /// The client asks for [`Welcome::SPARE_BYTE`].
+    pub const SPARE_BYTE: u32 = 8;
+    /// The client asks for [`Welcome::POSTED_CALLS`].
+    pub const POSTED_CALLS: u32 = 16;
 
     /// The message as it goes over the socket.
     #[inline]
@@ -262,7 +311,8 @@ impl Hello {
 /// | 40 | 4 | largest atomic message |
 /// | 44 | 4 | offset of the zero-copy area |
 /// | 48 | 4 | its size; 0 if there is none |
-/// | 52 | 12 | zero |
+/// | 52 | 4 | features; 0 up to 0.5.0 |
+/// | 56 | 8 | zero |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct Welcome {
@@ -278,12 +328,18 @@ pub struct Welcome {
     pub max_atomic: u32,
     pub loan_offset: u32,
     pub loan_size: u32,
+    pub features: u32,
 }
 
 /// Size of a [`Welcome`] on the socket.
 pub const WELCOME_SIZE: usize = 64;
 
 impl Welcome {
+    /// The event ring buffer has [`Framing::SpareByte`].
+    pub const SPARE_BYTE: u32 = 1;
+    /// The client may post calls in the control page, and obeys [`offset::SENDS_PAUSED`].
+    pub const POSTED_CALLS: u32 = 2;
+
     /// A refusal with a `cs_error_t` value.
     pub fn refusal(status: u32) -> Welcome {
         Welcome {
@@ -299,6 +355,7 @@ impl Welcome {
             max_atomic: 0,
             loan_offset: 0,
             loan_size: 0,
+            features: 0,
         }
     }
 
@@ -332,6 +389,31 @@ impl Welcome {
             max_atomic: MAX_ATOMIC,
             loan_offset,
             loan_size,
+            features: 0,
+        }
+    }
+
+    /// Adds the features for a client with these flags of [`Hello`].
+    #[must_use]
+    pub fn for_client(self, flags: u32) -> Welcome {
+        let known = [(Hello::SPARE_BYTE, Welcome::SPARE_BYTE), (Hello::POSTED_CALLS, Welcome::POSTED_CALLS)];
+        let wanted = known.into_iter().filter(|(flag, _)| flags & flag != 0);
+        Welcome { features: wanted.fold(0, |all, (_, feature)| all | feature), ..self }
+    }
+
+    /// Whether the connection has [`Welcome::POSTED_CALLS`].
+    #[inline]
+    pub fn has_posted_calls(&self) -> bool {
+        self.features & Welcome::POSTED_CALLS != 0
+    }
+
+    /// The framing of the event ring buffer.
+    #[inline]
+    pub fn event_framing(&self) -> Framing {
+        if self.features & Welcome::SPARE_BYTE != 0 {
+            Framing::SpareByte
+        } else {
+            Framing::Plain
         }
     }
 
@@ -364,6 +446,7 @@ impl Welcome {
             self.max_atomic,
             self.loan_offset,
             self.loan_size,
+            self.features,
         ];
         for (at, word) in words.into_iter().enumerate() {
             out[at * 4..at * 4 + 4].copy_from_slice(&word.to_ne_bytes());
@@ -389,6 +472,7 @@ impl Welcome {
             max_atomic: word(10),
             loan_offset: word(11),
             loan_size: word(12),
+            features: word(13),
         };
         let inside =
             |at: u32, size: u32| at.checked_add(size).is_some_and(|end| end <= welcome.size) && at.is_multiple_of(64);

@@ -43,6 +43,8 @@ pub fn evs_fits(groups: usize, len: usize) -> bool {
 /// Kinds of requests.
 #[allow(missing_docs)]
 pub mod kind {
+    /// Only as a posted call: succeeds once the messages before it are taken, and fails if that takes too long.
+    pub const BARRIER: u16 = 0xffff;
     pub const CPG_JOIN: u16 = 0x0201;
     pub const CPG_LEAVE: u16 = 0x0202;
     pub const CPG_MCAST: u16 = 0x0203;
@@ -143,6 +145,20 @@ pub fn service(kind: u16) -> Option<Service> {
 pub fn is_synchronous(kind: u16) -> bool {
     service(kind).is_some()
         && !matches!(kind, kind::CPG_MCAST | kind::EVS_MCAST_JOINED | kind::EVS_MCAST_GROUPS | crate::saf::PUBLISH)
+}
+
+/// Whether a call of this kind may be posted in the control page. It then need not wait behind queued messages.
+pub fn is_postable(kind: u16) -> bool {
+    matches!(kind, kind::CPG_JOIN | kind::CPG_LEAVE | kind::CPG_MEMBERSHIP..=kind::CPG_FINALIZE)
+        || matches!(kind, kind::EVS_MEMBERSHIP | kind::EVS_ADDRESSES)
+}
+
+/// Whether a call that is too large to be posted should follow a `BARRIER`, which can fail without any effect.
+pub fn needs_barrier(header: &RecordHeader) -> bool {
+    match header.kind {
+        kind::CPG_PARTIAL_MCAST => part(header.flags >> 8) == Some(Part::First),
+        other => matches!(other, kind::EVS_JOIN | kind::EVS_LEAVE),
+    }
 }
 
 /// Validates a request header, and returns the offset of the message in the body. The bytes before that offset are

@@ -49,6 +49,8 @@ words! {
     request_space_wanted = REQUEST_ROOM_WANTED;
     /// Requests: how many bytes of the ring buffer the client should use; 0 allows the whole ring buffer.
     request_quota = REQUEST_SHARE;
+    /// Requests: 1 while the client must not send messages.
+    sends_paused = SENDS_PAUSED;
     /// Events: where the daemon writes next.
     event_tail = EVENT_TAIL;
     /// Events: where the client reads next.

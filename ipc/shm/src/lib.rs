@@ -10,6 +10,8 @@
 //! yields [`Corrupt`].
 
 mod body;
+#[cfg(not(loom))]
+mod call_slot;
 mod control;
 mod copy;
 mod futex;
@@ -23,6 +25,8 @@ pub mod wakeup_bytes;
 pub mod zero_copy;
 
 pub use body::Body;
+#[cfg(not(loom))]
+pub use call_slot::CallSlot;
 pub use control::Control;
 pub use futex::{futex_wait, futex_wake, futex_wake_one};
 pub use held::{EventPosition, Held, ReadPosition};

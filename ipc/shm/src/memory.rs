@@ -11,7 +11,7 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::ptr::NonNull;
 use std::sync::atomic::{compiler_fence, AtomicU32, Ordering};
 
-use evensong_proto::{offset, Welcome, CONTROL_SIZE, MAGIC, RECORD_HEADER};
+use evensong_proto::{offset, Framing, Welcome, CONTROL_SIZE, MAGIC, RECORD_HEADER};
 use nix::fcntl::{fcntl, FcntlArg, SealFlag};
 use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
 
@@ -42,15 +42,27 @@ unsafe impl Send for Memory {}
 /// module cannot construct one:
 ///
 /// ```compile_fail,E0451
-/// let control_page = evensong_shm::Area { offset: 0, size: 4096 };
+/// let control_page = evensong_shm::Area { offset: 0, size: 4096, framing: evensong_proto::Framing::Plain };
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Area {
     offset: u32,
     size: u32,
+    framing: Framing,
 }
 
 impl Area {
+    #[inline]
+    fn plain(offset: u32, size: u32) -> Area {
+        Area { offset, size, framing: Framing::Plain }
+    }
+
+    /// How its records encode their length, if it is a ring buffer.
+    #[inline]
+    pub(crate) fn framing(self) -> Framing {
+        self.framing
+    }
+
     /// Offset of its first byte in the mapping.
     #[inline]
     pub fn offset(self) -> u32 {
@@ -93,10 +105,6 @@ impl Memory {
         let seals = SealFlag::F_SEAL_SHRINK | SealFlag::F_SEAL_GROW | SealFlag::F_SEAL_SEAL;
         fcntl(fd.as_raw_fd(), FcntlArg::F_ADD_SEALS(seals))?;
         let memory = Memory::map(fd.as_fd(), layout)?;
-        // The other nodes wait for a crashed daemon until its core dump is written, so exclude the clients' memory from
-        // the dump. If the advice fails, only the dump is larger.
-        // SAFETY: the range was just mapped, and the advice changes no contents.
-        unsafe { libc::madvise(memory.base.as_ptr().cast(), memory.size, libc::MADV_DONTDUMP) };
         let words = [
             (offset::MAGIC, MAGIC),
             (offset::VERSION, layout.version),
@@ -147,7 +155,25 @@ impl Memory {
             return Err(io::Error::last_os_error());
         }
         let base = NonNull::new(base.cast::<u8>()).ok_or_else(|| io::Error::from(io::ErrorKind::OutOfMemory))?;
+        // The buffers would be most of a core dump, and the other nodes wait for a crashed daemon until its dump is
+        // written. If the advice fails, only the dump is larger.
+        // SAFETY: the range was just mapped, and the advice changes no contents.
+        unsafe { libc::madvise(base.as_ptr().cast(), size, libc::MADV_DONTDUMP) };
         Ok(Memory { base, size, layout })
+    }
+
+    /// Maps the same memory a second time, at another address.
+    pub fn duplicate(&self) -> io::Result<Memory> {
+        // SAFETY: with an old size of 0, the call leaves this shared mapping alone, and the kernel chooses the address
+        // of the new one.
+        let base = unsafe { libc::mremap(self.base.as_ptr().cast(), 0, self.size, libc::MREMAP_MAYMOVE) };
+        let base = NonNull::new(base.cast()).filter(|_| base != libc::MAP_FAILED);
+        Ok(Memory { base: base.ok_or_else(io::Error::last_os_error)?, size: self.size, layout: self.layout })
+    }
+
+    /// Whether an address is inside this mapping.
+    pub fn contains(&self, address: *const u8) -> bool {
+        address.addr().wrapping_sub(self.base.addr().get()) < self.size
     }
 
     /// The layout that the daemon announced.
@@ -157,28 +183,28 @@ impl Memory {
 
     /// The request ring buffer.
     pub fn requests(&self) -> Area {
-        Area { offset: self.layout.request_offset, size: self.layout.request_size }
+        Area::plain(self.layout.request_offset, self.layout.request_size)
     }
 
     /// The event ring buffer.
     pub fn events(&self) -> Area {
-        Area { offset: self.layout.event_offset, size: self.layout.event_size }
+        Area { offset: self.layout.event_offset, size: self.layout.event_size, framing: self.layout.event_framing() }
     }
 
     /// The reply area.
     pub fn replies(&self) -> Area {
-        Area { offset: self.layout.reply_offset, size: self.layout.reply_size }
+        Area::plain(self.layout.reply_offset, self.layout.reply_size)
     }
 
     /// The area for the client's own large messages.
     pub fn zero_copy(&self) -> Area {
-        Area { offset: self.layout.loan_offset, size: self.layout.loan_size }
+        Area::plain(self.layout.loan_offset, self.layout.loan_size)
     }
 
     /// Everything after the control page.
     #[inline]
     pub(crate) fn data(&self) -> Area {
-        Area { offset: CONTROL_SIZE, size: self.layout.size - CONTROL_SIZE }
+        Area::plain(CONTROL_SIZE, self.layout.size - CONTROL_SIZE)
     }
 
     /// A word of the control page; `at` is one of [`evensong_proto::offset`].
@@ -245,7 +271,7 @@ fn file_size(fd: BorrowedFd<'_>) -> io::Result<i64> {
 
 impl Drop for Memory {
     fn drop(&mut self) {
-        // SAFETY: this is the range that `map` created, and every reference into it borrows `self`.
+        // SAFETY: this is the range that `map` or `duplicate` created, and every reference into it borrows `self`.
         unsafe {
             libc::munmap(self.base.as_ptr().cast(), self.size);
         }

@@ -243,7 +243,7 @@ impl Producer {
         // SAFETY: `reserve` checked `need` bytes. They cover the header and the body unless `record_size` saturated,
         // and `reserve` finds no space for a saturated size in any area. A byte array needs no alignment.
         let next = unsafe {
-            target.cast().write(header.to_bytes());
+            target.cast().write(self.area.framing().encode(header));
             target.add(RECORD_HEADER as usize)
         };
         let mut body = BodyWriter { next, left: header.len as usize, record: PhantomData };
@@ -266,11 +266,11 @@ impl Producer {
         let Some(target) = self.reserve(memory, head, records.len(), Reach::All)? else { return Ok(false) };
         // SAFETY: `reserve` checked the range.
         unsafe { copy(records.as_ptr(), target.as_ptr(), records.len() as usize) };
-        let mut at = 0;
+        let (mut at, framing) = (0, self.area.framing());
         for header in headers {
             assert!(record_size(header.len) <= records.len() - at, "header lengths must fit in the records");
             // SAFETY: the record lies inside the reserved range, and a byte array needs no alignment.
-            unsafe { target.add(at as usize).cast().write(header.to_bytes()) };
+            unsafe { target.add(at as usize).cast().write(framing.encode(header)) };
             at += record_size(header.len);
             // Clear the padding: it holds bytes of the sender's earlier messages, perhaps to other groups.
             let padding = header.len.wrapping_neg() % RECORD_HEADER;
@@ -316,7 +316,7 @@ impl Producer {
         let chosen = self.place(need, reach);
         if let Some(target) = chosen.filter(|target| *target != self.tail) {
             let jump = RecordHeader { kind: KIND_JUMP, a: target, ..RecordHeader::default() };
-            memory.write(self.area, self.tail, &jump.to_bytes());
+            memory.write(self.area, self.tail, &self.area.framing().encode(jump));
             if target < self.tail {
                 (self.end, self.tail) = (self.tail, 0);
             }
@@ -401,7 +401,7 @@ impl Consumer {
     pub fn peek_adjacent(&self, memory: &Memory) -> Option<Record> {
         let limit = if self.tail >= self.head { self.tail.min(self.area.size()) } else { self.area.size() };
         let space = limit.checked_sub(self.head + RECORD_HEADER)? / RECORD_HEADER * RECORD_HEADER;
-        let header = RecordHeader::from_bytes(&memory.read_header(self.area, self.head));
+        let header = self.area.framing().decode(&memory.read_header(self.area, self.head));
         if header.kind == KIND_JUMP || header.len > space || !is_valid_position(self.tail, self.area) {
             return None;
         }
@@ -420,7 +420,7 @@ impl Consumer {
         if self.head + RECORD_HEADER > self.area.size() {
             return Err(Corrupt);
         }
-        Ok(RecordHeader::from_bytes(&memory.read_header(self.area, self.head)))
+        Ok(self.area.framing().decode(&memory.read_header(self.area, self.head)))
     }
 
     /// Consumes the record that `peek` returned.

@@ -41,8 +41,8 @@ pub const RESERVABLE_UNITS: u32 = 32;
 /// The offset of the first of those units.
 pub const RESERVABLE_AT: u32 = LARGE.end() - RESERVABLE_UNITS * LOAN_LARGE;
 const RESERVABLE: Class = Class { first: LARGE.first + LARGE.words - 1, words: 1, at: RESERVABLE_AT, ..LARGE };
-/// The length in bytes of the largest message that is allocated from the small units.
-const SMALL_MAX: u32 = LOAN_LARGE / 2;
+/// The length in bytes of the largest block that is allocated from the small units.
+const SMALL_MAX: u32 = LOAN_LARGE / 2 + LOAN_SMALL;
 
 impl Class {
     const fn end(self) -> u32 {

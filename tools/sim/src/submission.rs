@@ -1,6 +1,6 @@
 //! The requests that a simulated client submits to its node, and the source of their payloads.
 
-use evensong_core::submit::{Burst, Recipients, Source, Submission};
+use evensong_core::submit::{Behind, Burst, Recipients, Source, Submission};
 use evensong_proto::{Payload, Request};
 
 use crate::check::Checker;
@@ -73,8 +73,8 @@ impl Payloads<'_> {
 }
 
 impl Source for Payloads<'_> {
-    fn in_call(&mut self) -> bool {
-        false
+    fn behind(&mut self) -> Behind {
+        Behind::Nothing
     }
 
     fn commit(&mut self, _: Recipients) -> bool {

@@ -76,7 +76,7 @@ impl<M> Entry<M> {
     }
 
     #[inline]
-    fn last(&self) -> Seq {
+    pub fn last(&self) -> Seq {
         self.first.plus(self.frames - 1)
     }
 }

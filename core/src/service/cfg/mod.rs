@@ -299,7 +299,11 @@ impl ControlService for Cfg {
             CfgExec::Kill { node, reason } if *node == own => {
                 let reason = String::from_utf8_lossy(reason);
                 context.log(LogLevel::Notice, LOG, format!("Killed by node {} : {reason}", origin.0));
-                context.outputs.push_back(Output::Shutdown { reason: "killed by an operator", status: KILLED });
+                context.outputs.push_back(Output::Shutdown {
+                    reason: "killed by an operator",
+                    status: KILLED,
+                    drains: false,
+                });
             }
             CfgExec::Kill { node, .. } => {
                 context.log(LogLevel::Debug, LOG, format!("request to kill node {} (us={})", node.0, own.0));
@@ -309,7 +313,11 @@ impl ControlService for Cfg {
             CfgExec::Shutdown => {
                 context.log(LogLevel::Notice, LOG, format!("Node {} was shut down by sysadmin", origin.0));
                 if origin == own {
-                    context.outputs.push_back(Output::Shutdown { reason: "shut down by an operator", status: 0 });
+                    context.outputs.push_back(Output::Shutdown {
+                        reason: "shut down by an operator",
+                        status: 0,
+                        drains: true,
+                    });
                 }
             }
             CfgExec::Reload { node, ticket } => {

@@ -104,7 +104,8 @@ impl Cmap {
         let own = context.config.config_version;
         let text = format!("Received config version ({version}) is different than my config version ({own})! Exiting");
         context.log(LogLevel::Error, "CMAP", text);
-        context.outputs.push_back(Output::Shutdown { reason: "config_version differs from the cluster's", status: 0 });
+        let reason = "config_version differs from the cluster's";
+        context.outputs.push_back(Output::Shutdown { reason, status: 0, drains: false });
     }
 
     /// Whether a change of this configuration key can cause notifications.

@@ -170,8 +170,9 @@ impl Cpg {
     /// cpg_join.
     pub fn join(&mut self, client: ClientId, pid: u32, group: &GroupName, flags: u32) -> Result<Message, Status> {
         let state = self.client(client)?.joined.map(|joined| joined.state);
-        if self.client_in(group, pid).is_some() {
-            return Err(Status::Exist);
+        if let Some(member) = self.client_in(group, pid) {
+            // A membership that is ending will let the join succeed.
+            return Err(if self.sender(member).is_ok() { Status::Exist } else { Status::TryAgain });
         }
         // The process is still a member through an earlier client, whose leave has not been delivered yet.
         if self.groups.find(group.bytes()).is_some_and(|index| self.groups.get(index).has(self.me, pid)) {
@@ -200,17 +201,20 @@ impl Cpg {
     /// cpg_leave. Naming a group that the client has not joined gives `CS_ERR_NOT_EXIST`. corosync accepts that, and
     /// reports the leave to the named group while the client remains in the group that it has joined.
     pub fn leave(&mut self, client: ClientId, group: &GroupName) -> Result<Message, Status> {
+        self.check_leave(client, group)?;
+        let joined = self.client(client)?.joined.as_mut().ok_or(Status::NotExist)?;
+        joined.state = State::LeaveStarted;
+        Ok(Message::CpgLeave(Box::new(Membership { group: *group, pid: joined.pid, reason: REASON_LEAVE })))
+    }
+
+    /// The result that [`Cpg::leave`] would have.
+    pub fn check_leave(&self, client: ClientId, group: &GroupName) -> Result<(), Status> {
+        let state = self.clients.get(client).filter(|state| !state.finalized).ok_or(Status::BadHandle)?;
         let named = self.groups.find(group.bytes());
-        let Some(joined) = &mut self.client(client)?.joined else { return Err(Status::NotExist) };
-        match joined.state {
-            _ if named != Some(joined.group) => Err(Status::NotExist),
-            State::LeaveStarted => Err(Status::NotExist),
-            State::JoinStarted => Err(Status::Busy),
-            State::JoinCompleted => {
-                joined.state = State::LeaveStarted;
-                let membership = Membership { group: *group, pid: joined.pid, reason: REASON_LEAVE };
-                Ok(Message::CpgLeave(Box::new(membership)))
-            }
+        match state.joined.filter(|joined| named == Some(joined.group)).map(|joined| joined.state) {
+            None | Some(State::LeaveStarted) => Err(Status::NotExist),
+            Some(State::JoinStarted) => Err(Status::Busy),
+            Some(State::JoinCompleted) => Ok(()),
         }
     }
 

@@ -276,7 +276,11 @@ impl ControlService for Votequorum {
         }
         if let Err(conflict) = self.state.start(context) {
             context.log(LogLevel::Error, "VOTEQ", format!("Invalid quorum configuration: {}", conflict.text()));
-            context.outputs.push_back(Output::Shutdown { reason: "conflicting quorum options", status: CANNOT_START });
+            context.outputs.push_back(Output::Shutdown {
+                reason: "conflicting quorum options",
+                status: CANNOT_START,
+                drains: false,
+            });
             return;
         }
         self.counter.count(&mut self.state, Recount::RaiseOnly, context);

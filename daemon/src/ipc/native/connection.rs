@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use evensong_proto::{event, request, Payload, Reply, Service, LOAN_LEAST};
+use evensong_proto::{event, request, Payload, Reply, Request, Service, LOAN_LEAST};
 use evensong_shm::offer::Offer;
 use evensong_shm::{futex_wake, signal, Body, Control, Memory};
 
@@ -21,7 +21,7 @@ use super::requests::RequestQueue;
 use super::wakeup::Wakeup;
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::burst::Burst;
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load, QueueLevel};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Leave, Liveness, Load, QueueLevel};
 use crate::ipc::fault::Fault;
 
 /// Smallest quota of the request ring buffer, however many clients send.
@@ -29,6 +29,9 @@ const QUOTA_MIN: u32 = 16 * 1024;
 /// Largest quota with several nodes. A client such as pmxcfs sleeps for 100 ms after `CS_ERR_TRY_AGAIN`, and its queued
 /// messages should keep a link of 1 Gbit/s busy for most of that time.
 const QUOTA_MULTI_NODE: u32 = 8 << 20;
+/// The same for an SA Forum client. Its calls wait behind its published events, and programs do not retry them, so
+/// those events must leave within a second even at 10 Mbit/s.
+const QUOTA_SAF: u32 = 256 * 1024;
 /// With more senders than this, zero-copy buffers are disabled because they bypass the quota.
 const ZERO_COPY_SENDERS: usize = 4;
 /// The smallest `cpg_zcb_*` message that a client should offer. From this size, waiting until the daemon has built the
@@ -63,6 +66,11 @@ pub struct NativeConnection {
     load: Load,
     /// Bytes of the request ring buffer that the client should use.
     quota: u32,
+    /// The largest quota with several nodes.
+    quota_multi_node: u32,
+    /// Whether the daemon is stopping, and the library is too old to know that state. It is then told that it must
+    /// read its backlog before it sends.
+    feigns_backlog: bool,
 }
 
 impl NativeConnection {
@@ -80,6 +88,8 @@ impl NativeConnection {
             claimed: false,
             load: Load::default(),
             quota: memory.requests().size(),
+            quota_multi_node: if service == Service::Saf { QUOTA_SAF } else { QUOTA_MULTI_NODE },
+            feigns_backlog: false,
             memory: Rc::new(memory),
         }
     }
@@ -168,6 +178,27 @@ impl Connection for NativeConnection {
         self.requests.end_batch(&self.memory, self.quota);
     }
 
+    fn overdue_call(&mut self, now: Instant) -> Result<Option<Request>, Fault> {
+        self.requests.overdue_call(&self.memory, now)
+    }
+
+    fn overtake(&mut self, defer: bool) {
+        self.requests.overtake(defer);
+    }
+
+    fn leave(&self) -> Leave {
+        self.requests.leave()
+    }
+
+    fn stop_accepting(&mut self) {
+        self.requests.stop_accepting(&self.memory);
+        self.feigns_backlog = !self.memory.layout().has_posted_calls();
+    }
+
+    fn queued_messages(&mut self) -> u64 {
+        self.requests.queued_messages(&self.memory)
+    }
+
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
         self.requests.reply(&self.memory, reply);
         Ok(())
@@ -205,7 +236,7 @@ impl Connection for NativeConnection {
     }
 
     fn flush(&mut self, backlog: BacklogState) -> bool {
-        self.events.publish(&self.memory, backlog);
+        self.events.publish(&self.memory, if self.feigns_backlog { BacklogState::Full } else { backlog });
         self.notifier.on_published(self.events.tail());
         if self.is_wakeup_deferred() {
             return false;
@@ -276,7 +307,7 @@ impl Connection for NativeConnection {
             return;
         }
         let size = self.memory.requests().size();
-        let most = if load.multi_node { size.min(QUOTA_MULTI_NODE) } else { size };
+        let most = if load.multi_node { size.min(self.quota_multi_node) } else { size };
         self.quota = (size / (load.senders as u32).next_power_of_two()).max(QUOTA_MIN).min(most);
         self.control().request_quota().store(self.quota, Ordering::Relaxed);
         self.control().offer_min().store(if load.multi_node { OFFER_MIN } else { 0 }, Ordering::Relaxed);

@@ -44,7 +44,7 @@ impl Dialect for Native {
         let unknown = || peer.refusal(Status::NotSupported, format!("unknown service {service}"));
         let service = Service::from_number(service).ok_or_else(unknown)?;
         let accept = if flags & Hello::SMALL_BUFFERS != 0 { Welcome::accept_small } else { Welcome::accept };
-        let layout = accept(gate.server.limits().ring_buffer_size).for_service(service);
+        let layout = accept(gate.server.limits().ring_buffer_size).for_service(service).for_client(flags);
         let admit = if flags & Hello::COMMAND != 0 { Gate::admit_command } else { Gate::admit };
         admit(gate, peer, service, layout.size.into())?;
         let connection = welcome(&peer.stream, layout, service, flags).map_err(|error| {

@@ -9,6 +9,7 @@ mod connection;
 mod events;
 mod handshake;
 mod notifier;
+mod posted;
 mod requests;
 mod wakeup;
 

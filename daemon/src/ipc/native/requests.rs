@@ -1,4 +1,4 @@
-//! The daemon's end of a request ring buffer and of the reply area.
+//! The daemon's end of a request ring buffer, of the call slot and of the reply area.
 //!
 //! The client can write to this memory at any time, so headers and arguments are copied before they are decoded.
 //!
@@ -7,15 +7,19 @@
 
 use std::collections::VecDeque;
 use std::rc::Rc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Instant;
 
 use evensong_proto::request::{self, BadRequest};
-use evensong_proto::{reply, Payload, RecordHeader, Reply, Service, LOAN_LEAST};
+use evensong_proto::{
+    is_later_call, reply, Payload, RecordHeader, Reply, ReplyBody, Request, Service, Status, LOAN_LEAST,
+};
 use evensong_shm::offer::Offer;
 use evensong_shm::{futex_wake, record_size, signal, Body, Consumer, Control, Memory, Record};
 
+use super::posted::PostedCalls;
 use crate::ipc::burst;
-use crate::ipc::connection::{Buffer, Incoming};
+use crate::ipc::connection::{Buffer, Incoming, Leave};
 use crate::ipc::fault::Fault;
 
 /// The maximum number of unanswered synchronous requests of one client.
@@ -43,8 +47,20 @@ pub struct RequestQueue {
     service: Service,
     /// The record that was peeked last.
     current: Record,
+    posted: PostedCalls,
+    /// Whether that record stands for the first posted call.
+    is_posted: bool,
     /// The call numbers (header field `b`) of the unanswered synchronous requests, oldest first.
     calls: VecDeque<u32>,
+    /// The number of the overdue call that the next reply answers.
+    overtaking: Option<u32>,
+    /// The number of the latest call that was answered ahead of its place, until a later call is answered in its place.
+    overtaken: Option<u32>,
+    /// Whether a call has been refused, and the messages before it are still queued. The client's other threads may
+    /// not send meanwhile, or its retries might never succeed.
+    has_refused: bool,
+    /// Whether the daemon is stopping.
+    is_stopping: bool,
     /// Holds copied arguments, and encoded replies.
     scratch: Vec<u8>,
 }
@@ -56,22 +72,40 @@ impl RequestQueue {
             consumer: Consumer::new(memory.requests(), 0),
             service,
             current: Record { header: RecordHeader::default(), at: 0, end: 0 },
+            posted: PostedCalls::default(),
+            is_posted: false,
             calls: VecDeque::new(),
+            overtaking: None,
+            overtaken: None,
+            has_refused: false,
+            is_stopping: false,
             scratch: Vec::new(),
         }
     }
 
-    /// Whether the client has published a record that is not consumed yet.
+    /// Whether the client has published a record or posted a call that is not consumed yet.
     pub fn has_request(&mut self, memory: &Memory) -> bool {
-        !self.consumer.is_empty(Control(memory).request_tail())
+        self.has_record(memory) || self.posted.first().is_some() || self.posted.has_new(Control(memory))
+    }
+
+    /// Whether a record comes next.
+    #[inline]
+    fn has_record(&mut self, memory: &Memory) -> bool {
+        !self.consumer.is_empty(limit(&self.posted, memory))
     }
 
     /// Decodes the oldest request.
     #[inline]
     pub fn peek(&mut self, memory: &Rc<Memory>) -> Result<Option<Incoming>, Fault> {
         let control = Control(memory);
-        let Some(record) = self.consumer.peek(memory, control.request_tail())? else { return Ok(None) };
-        self.current = record;
+        if !self.has_record(memory) {
+            self.posted.take(control, self.service)?;
+            self.pass_barrier(memory);
+        }
+        let Some(record) = self.consumer.peek(memory, limit(&self.posted, memory))? else {
+            return Ok(self.peek_posted(memory));
+        };
+        (self.current, self.is_posted) = (record, false);
         let header = self.current.header;
         if request::service(header.kind) != Some(self.service) {
             return Err(BadRequest::Kind(header.kind).into());
@@ -97,6 +131,83 @@ impl RequestQueue {
         Ok(Some(Incoming { request, buffer, at, size: record_size(header.len) }))
     }
 
+    /// Answers a barrier that has reached its place.
+    fn pass_barrier(&mut self, memory: &Memory) {
+        let Some(barrier) = self.posted.first().filter(|call| call.request.is_none()) else { return };
+        if self.consumer.is_empty(&barrier.place) {
+            self.calls.push_back(barrier.header.b);
+            self.posted.pop();
+            self.reply(memory, &Reply::from(Ok(ReplyBody::None)));
+        }
+    }
+
+    /// The posted call that comes next, now that no record does.
+    fn peek_posted(&mut self, memory: &Rc<Memory>) -> Option<Incoming> {
+        if self.has_refused && !self.posted.has_deferred_leave() {
+            self.has_refused = false;
+            self.publish_pause(memory);
+        }
+        let Some(call) = self.posted.first() else {
+            self.posted.pop();
+            return None;
+        };
+        let head = self.consumer.head();
+        (self.current, self.is_posted) = (Record { header: call.header, at: head, end: head }, true);
+        let buffer: Rc<Memory> = Rc::clone(memory);
+        Some(Incoming { request: call.request.clone()?, buffer, at: 0, size: record_size(call.header.len) })
+    }
+
+    /// See [`crate::ipc::connection::Connection::overdue_call`].
+    pub fn overdue_call(&mut self, memory: &Memory, now: Instant) -> Result<Option<Request>, Fault> {
+        self.posted.take(Control(memory), self.service)?;
+        let Some(call) = self.posted.overdue(now) else { return Ok(None) };
+        if !call.needs_its_place() {
+            return Ok(call.request.clone());
+        }
+        self.has_refused = true;
+        self.publish_pause(memory);
+        self.overtake(false);
+        self.reply(memory, &Reply::from(Err(Status::TryAgain)));
+        Ok(None)
+    }
+
+    /// Makes the next reply answer the overdue call.
+    pub fn overtake(&mut self, defer: bool) {
+        let Some(number) = self.posted.overtake(defer) else { return };
+        self.overtaking = Some(number);
+    }
+
+    /// The state of a posted leave.
+    pub fn leave(&self) -> Leave {
+        match self.posted.has_leave() {
+            true if self.posted.has_deferred_leave() => Leave::Deferred,
+            true => Leave::Waiting,
+            false => Leave::None,
+        }
+    }
+
+    /// Pauses the client's sends for good.
+    pub fn stop_accepting(&mut self, memory: &Memory) {
+        self.is_stopping = true;
+        self.publish_pause(memory);
+    }
+
+    fn publish_pause(&self, memory: &Memory) {
+        Control(memory).sends_paused().store((self.has_refused || self.is_stopping).into(), Ordering::SeqCst);
+    }
+
+    /// Counts the queued messages, up to the first invalid record.
+    pub fn queued_messages(&self, memory: &Memory) -> u64 {
+        let tail = AtomicU32::new(Control(memory).request_tail().load(Ordering::Acquire));
+        let mut ahead = self.consumer.clone();
+        let records = std::iter::from_fn(|| ahead.peek(memory, &tail).ok()?.inspect(|record| ahead.advance(record)));
+        // The limit holds even if the client rewrites its records meanwhile.
+        let records = records.take((memory.requests().size() / record_size(0)) as usize);
+        // An offer is reported as sent only after the daemon has read it.
+        let is_accepted = |header: &RecordHeader| !request::is_synchronous(header.kind) && !request::is_offered(header);
+        records.filter(|record| is_accepted(&record.header)).count() as u64
+    }
+
     /// Whether the peeked request offers a buffer.
     pub fn is_offer(&self) -> bool {
         request::is_offered(&self.current.header)
@@ -110,7 +221,7 @@ impl RequestQueue {
             Service::Evs => request::kind::EVS_MCAST_JOINED,
             _ => return None,
         };
-        if !self.has_request(memory) {
+        if !self.has_record(memory) {
             return None;
         }
         let is_short = |record: &Record| record.header.kind == kind && record.header.len < LOAN_LEAST;
@@ -151,6 +262,9 @@ impl RequestQueue {
     /// Advances past the peeked request.
     pub fn consume(&mut self) {
         self.consumer.advance(&self.current);
+        if std::mem::take(&mut self.is_posted) {
+            self.posted.pop();
+        }
     }
 
     /// Releases the consumed records. If a thread of the client waits for space, wakes it once half of `quota` is free.
@@ -169,9 +283,20 @@ impl RequestQueue {
         }
     }
 
-    /// Answers the oldest synchronous request.
+    /// The number of the call that a reply is for. Returns `None` if the client no longer waits for that call, because
+    /// it or a later one has been answered ahead of its place.
+    fn next_to_answer(&mut self) -> Option<u32> {
+        if let Some(number) = self.overtaking.take() {
+            return Some(*self.overtaken.insert(number));
+        }
+        let number = self.calls.pop_front()?;
+        self.overtaken.take_if(|overtaken| is_later_call(number, *overtaken));
+        self.overtaken.is_none().then_some(number)
+    }
+
+    /// Answers the overdue call, or else the oldest synchronous request.
     pub fn reply(&mut self, memory: &Memory, answer: &Reply) {
-        let Some(number) = self.calls.pop_front() else { return };
+        let Some(number) = self.next_to_answer() else { return };
         self.scratch.clear();
         reply::encode(answer, number, &mut self.scratch);
         memory.write(memory.replies(), 0, &self.scratch);
@@ -184,10 +309,18 @@ impl RequestQueue {
     /// Asks the client to signal its next request; false if one is already pending.
     pub fn prepare_to_sleep(&self, memory: &Memory) -> bool {
         let control = Control(memory);
-        let idle = signal::announce(control.request_asleep(), control.request_tail()) == self.consumer.head();
+        let idle = signal::announce(control.request_asleep(), control.request_tail()) == self.consumer.head()
+            && self.posted.first().is_none()
+            && !self.posted.has_new(control);
         if !idle {
             signal::withdraw(control.request_asleep());
         }
         idle
     }
+}
+
+/// The position up to which records are read: the place of the first posted call, or else the client's tail.
+#[inline]
+fn limit<'a>(posted: &'a PostedCalls, memory: &'a Memory) -> &'a AtomicU32 {
+    posted.first().map_or(Control(memory).request_tail(), |call| &call.place)
 }

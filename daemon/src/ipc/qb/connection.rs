@@ -134,6 +134,16 @@ impl Connection for QbConnection {
         self.requests.ring.release();
     }
 
+    fn has_accepted_requests(&mut self) -> bool {
+        self.requests.ring.refresh();
+        self.requests.ring.is_ready()
+    }
+
+    fn queued_messages(&mut self) -> u64 {
+        let RequestQueue { ring, codec, .. } = &mut self.requests;
+        ring.count(|id| !codec.is_call(id))
+    }
+
     fn reply(&mut self, reply: &Reply) -> Result<(), Fault> {
         self.requests.reply(reply).map(|()| self.complete_call())
     }

@@ -167,6 +167,14 @@ impl Consumer {
         Ok(false)
     }
 
+    /// Counts the unread chunks whose first word `matches`, up to the first invalid chunk.
+    pub fn count(&mut self, matches: impl Fn(u32) -> bool) -> u64 {
+        self.refresh();
+        let chunks = std::iter::successors(self.chunk(self.position).ok(), |chunk| self.chunk(self.after(*chunk)).ok());
+        let unread = chunks.take(self.known as usize);
+        unread.filter(|chunk| matches(self.ring.data.word(chunk.at).load(Relaxed))).count() as u64
+    }
+
     /// Frees the consumed chunks.
     pub fn release(&mut self) {
         if self.consumed > 0 {

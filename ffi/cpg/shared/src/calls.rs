@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use evensong_connection::{cpg, Connection, Service};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{reply, request, Status};
-use evensong_runtime::{guard, heap};
+use evensong_runtime::{dispatch, guard, heap};
 
 use crate::instance::{with, Generation, Instance};
 use crate::names;
@@ -65,7 +65,7 @@ pub fn finalize<G: Generation>(handle: u64) -> Status {
         let answer = instance.call(request::kind::CPG_FINALIZE, &[]);
         G::finalized(&instance);
         G::handles().remove(handle);
-        instance.connection.shut_down();
+        dispatch::close(instance);
         match answer {
             // If the request could not be sent, the daemon cleans up when it sees the connection close.
             Ok(_) | Err(Status::TryAgain) => Status::Ok,

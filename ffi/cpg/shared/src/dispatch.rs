@@ -97,6 +97,7 @@ impl<G: Generation> Source for Instance<G> {
     /// A message event carries no group name. It belongs to the group of the preceding configuration change, so the
     /// order of events matters.
     const ORDERED: bool = true;
+    const IN_PLACE: bool = true;
     type Event<'a> = Event<'a>;
     type Call = Call;
     type Held = ();

@@ -8,7 +8,7 @@ use evensong_connection::{Connection, Service};
 use evensong_proto::ids::{EvsGroup, NodeId};
 use evensong_proto::{fallible, reply, request, Status, MAX_BODY};
 use evensong_runtime::arguments::array;
-use evensong_runtime::{catch_panics, guard, heap};
+use evensong_runtime::{catch_panics, dispatch, guard, heap};
 
 use crate::instance::{with, Generation, Instance};
 use crate::types::evs_group;
@@ -62,7 +62,7 @@ pub fn finalize<G: Generation>(handle: u64) -> Status {
             return Status::BadHandle;
         }
         G::handles().remove(handle);
-        instance.connection.shut_down();
+        dispatch::close(instance);
         Status::Ok
     })
 }

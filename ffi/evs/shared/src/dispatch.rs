@@ -74,6 +74,7 @@ pub fn dispatch<G: Generation>(handle: u64, mode: Mode) -> Status {
 }
 
 impl<G: Generation> Source for Instance<G> {
+    const IN_PLACE: bool = true;
     type Event<'a> = Event<'a>;
     type Call = Call;
     type Held = ();

@@ -267,6 +267,6 @@ pub fn finalize(api: ApiId, handle: u64) -> Result {
         // it sees the disconnect.
         let _ = session.run(Op::Finalize);
     }
-    session.connection().shut_down();
+    evensong_runtime::dispatch::close(session);
     Ok(())
 }

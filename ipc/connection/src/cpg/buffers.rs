@@ -1,7 +1,9 @@
 //! The buffers of `cpg_zcb_alloc`: long-lived blocks in a connection's zero-copy area, identified by their address.
 //!
 //! Parent and child share the buffers that exist at a fork. Neither process can tell when the other has finished with
-//! such a buffer, so its memory is never reused while the connection exists.
+//! such a buffer, so its memory is never reused while the connection exists. If the connection has moved to another
+//! mapping in the child (see `snapshot.rs`), the buffers keep their addresses in the first one. Some of its pages are
+//! no longer shared, so the child sends copies, and allocates no further buffers there.
 
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -28,7 +30,7 @@ pub(crate) struct BufferTable([Entry; RESERVABLE_UNITS as usize]);
 /// The offset of an address in the zero-copy area, and the entry of a buffer that would start there.
 #[inline]
 fn entry(connection: &Connection, start: *const u8) -> Option<(u32, &Entry)> {
-    let memory = &connection.channel.memory;
+    let memory = connection.channel.memory.first().unwrap_or(&connection.channel.memory);
     let at = u32::try_from(start.addr().checked_sub(memory.pointer(memory.zero_copy(), 0, 0).addr().get())?).ok()?;
     let offset = at.checked_sub(RESERVABLE_AT).filter(|offset| offset.is_multiple_of(LOAN_LARGE))?;
     Some((at, connection.buffers.0.get((offset / LOAN_LARGE) as usize)?))
@@ -45,7 +47,8 @@ impl<'c> SharedBuffer<'c> {
     /// Allocates a zeroed buffer and returns its address; `None` if the area has no space for it, or if forks cannot be
     /// tracked.
     pub fn allocate(connection: &Connection, len: usize) -> Option<NonNull<u8>> {
-        let (channel, epoch) = (&connection.channel, sys::fork_epoch()?);
+        let channel = &connection.channel;
+        let epoch = sys::fork_epoch().filter(|_| channel.memory.first().is_none())?;
         let Block { at, len } = connection.zero_copy.reserve(channel, u32::try_from(len.max(1)).ok()?)?;
         let start = channel.memory.pointer(channel.memory.zero_copy(), at, len);
         // SAFETY: `pointer` checked the range, which was just reserved.
@@ -86,7 +89,8 @@ impl<'c> SharedBuffer<'c> {
     #[inline]
     pub fn send_in_place(self, guarantee: Guarantee) -> Result<bool, Status> {
         let least = self.connection.channel.control().offer_min().load(Ordering::Relaxed);
-        if least == 0 || !(least..=self.connection.max_atomic()).contains(&self.block.len) {
+        let has_moved = self.connection.channel.memory.first().is_some();
+        if least == 0 || has_moved || !(least..=self.connection.max_atomic()).contains(&self.block.len) {
             return Ok(false);
         }
         offer::send(self.connection, guarantee, self.block)

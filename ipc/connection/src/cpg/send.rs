@@ -97,7 +97,7 @@ fn send_fragments(
     message: &[IoSlice<'_>],
 ) -> Result<(), Status> {
     let _exclusive = connection.lock_checked(&connection.fragmenting).ok_or(Status::TryAgain)?;
-    connection.requests.check_backlog(&connection.channel)?;
+    connection.requests.check_pause(&connection.channel)?;
     let mut fragments = Fragments { parts: message, offset: 0, limit: connection.max_atomic() as usize }.peekable();
     let mut part = Part::First;
     while let Some(fragment) = fragments.next() {
@@ -113,8 +113,8 @@ fn send_fragments(
 
 fn send_fragment(connection: &Connection, request: Request<'_>) -> Result<(), Status> {
     for _ in 0..RETRIES {
-        let reply = connection.calls.call(&connection.channel, &connection.requests, request);
-        match reply.map_or_else(|error| error, |(status, _)| status) {
+        // Only the daemon's refusal of the fragment itself is retried here, not that of a barrier.
+        match connection.calls.call(&connection.channel, &connection.requests, request)?.0 {
             Status::Ok => return Ok(()),
             Status::TryAgain => std::thread::sleep(RETRY_AFTER),
             error => return Err(error),
