@@ -89,8 +89,8 @@ fn timed_a_flood_of_connections_does_not_starve_clients() {
 
 #[test]
 fn corrupting_shared_memory_costs_only_the_writers_connection() {
-    // Each round uses one connection. That makes six rounds for each of the 14 kinds of corruption in `scribble.c`.
-    const ROUNDS: usize = 84;
+    // Each round uses one connection. That makes six rounds for each of the 15 kinds of corruption in `scribble.c`.
+    const ROUNDS: usize = 90;
     let mut daemon = start();
     let small = member(&daemon, &["good", "send=100", "gap_us=300", "quiet=1"]);
     let large = member(&daemon, &["good", "send=60000", "gap_us=5000", "quiet=1"]);
@@ -111,7 +111,7 @@ fn several_clients_that_corrupt_shared_memory_do_not_stop_the_others() {
     let witness = member(&daemon, &["good", "send=1000", "gap_us=1000", "quiet=1"]);
     let apart = member(&daemon, &["apart", "send=1000", "gap_us=1000", "quiet=1"]);
     let seeds: Vec<String> = (1..=3).map(|number| (seed() ^ number << 40).to_string()).collect();
-    let attacks = seeds.iter().map(|seed| attack(&daemon, "hostile/scribble.c", &[seed, "56", "good"]));
+    let attacks = seeds.iter().map(|seed| attack(&daemon, "hostile/scribble.c", &[seed, "60", "good"]));
     for attack in attacks.collect::<Vec<_>>() {
         let done = attack.finish();
         assert_eq!(done.code(), Some(0), "{}{}\n{}", done.stdout, done.stderr, daemon.log());

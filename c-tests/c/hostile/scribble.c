@@ -204,6 +204,34 @@ static void control_words(struct conn *conn)
 	}
 }
 
+static void post(struct conn *conn, uint32_t number, uint32_t kind, uint32_t len)
+{
+	*word(conn, POSTED_KIND) = kind;
+	*word(conn, POSTED_LEN) = len;
+	__atomic_store_n(word(conn, POSTED_NUMBER), number, __ATOMIC_SEQ_CST);
+	wake_daemon(conn);
+}
+
+/* Posts calls in any order without waiting for replies, and then one that cannot be posted. */
+static void posted_calls(struct conn *conn)
+{
+	static const uint32_t valid[][2] = {{CPG_JOIN, 140}, {CPG_LEAVE, 140}, {CPG_LOCAL, 0}, {BARRIER, 0}};
+	static const uint32_t invalid[][2] = {{CPG_MCAST, 0}, {CPG_PARTIAL, 8}, {EVS_MEMBERSHIP, 0}, {CPG_LEAVE, 257}};
+	const uint32_t *call;
+
+	for (uint32_t at = 1; at < 300; at++) {
+		call = valid[random_below(4)];
+		request(conn, CPG_MCAST, 2, 0, 0, random_below(1000));
+		publish(conn, conn->tail);
+		post(conn, random_below(at), call[0], call[1]);
+		usleep(random_below(100));
+	}
+	wait_consumed(conn, 1000);
+	call = invalid[random_below(4)];
+	post(conn, 5000, call[0], call[1]);
+	must_close(conn, "the connection stayed open after an invalid posted call");
+}
+
 /* Sends fragments that do not belong together, which the other members will try to reassemble. */
 static void bad_fragments(struct conn *conn)
 {
@@ -298,6 +326,7 @@ static const struct kind {
 	void (*run)(struct conn *conn);
 } kinds[] = {
 	{"garbage", CPG, garbage_in_requests},
+	{"posted", CPG, posted_calls},
 	{"tail", CPG, tail_beyond},
 	{"length", CPG, forged_length},
 	{"kind", CPG, unknown_kinds},

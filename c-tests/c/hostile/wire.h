@@ -23,9 +23,10 @@
 #define EVS 20u
 /* The byte offsets of words in the control page. CONTROL is the size of that page. */
 enum { REQUEST_TAIL = 64, REQUEST_HEAD = 128, REQUEST_ASLEEP = 192, EVENT_TAIL = 320, EVENT_HEAD = 384,
-       EVENT_ARMED = 448, REPLY_SEQ = 512, CLOSED = 704, CONTROL = 4096 };
+       EVENT_ARMED = 448, REPLY_SEQ = 512, CLOSED = 704, POSTED_NUMBER = 2048, POSTED_KIND = 2052,
+       POSTED_LEN = 2056, CONTROL = 4096 };
 enum { CPG_JOIN = 0x0201, CPG_LEAVE, CPG_MCAST, CPG_PARTIAL, CPG_MEMBERSHIP, CPG_LOCAL, CPG_ITERATE, CPG_NEXT,
-       CPG_END, CPG_FINALIZE, EVS_JOIN = 0x1401, EVS_LEAVE, EVS_MCAST, EVS_GROUPS, EVS_MEMBERSHIP };
+       CPG_END, CPG_FINALIZE, EVS_JOIN = 0x1401, EVS_LEAVE, EVS_MCAST, EVS_GROUPS, EVS_MEMBERSHIP, BARRIER = 0xffff };
 
 /* Flag of a CPG_MCAST: the message is in the client's zero-copy area, which loan_at and loan_size describe. */
 #define LENT 0x100

@@ -6,12 +6,15 @@
 //! The tests wait for counts and states, and their only upper bound on time is the generous `TIMEOUT`. To show that an
 //! operation does not wait for something, such as a timeout, they make sure that it cannot happen before the test ends.
 
+mod backlog;
 mod blocking;
 mod buffering;
 mod callbacks;
 mod client;
 mod limits;
+mod queued;
 mod scheduling;
+mod stop;
 
 use std::time::{Duration, Instant};
 

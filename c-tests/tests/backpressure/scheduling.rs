@@ -53,7 +53,7 @@ fn calls_do_not_wait_for_synchronization() {
     member.until("the messages are accepted", |state| state.sent == 3);
     assert_eq!(member.run("query").result, CS_OK);
     let state = member.run("leave");
-    assert_eq!((state.result, state.received), (CS_ERR_TRY_AGAIN, 0));
+    assert_eq!((state.result, state.received), (CS_OK, 0));
     // The device polls again, which ends the synchronization.
     device.run().expect_success();
     member.receives(3);

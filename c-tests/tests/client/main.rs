@@ -2,6 +2,7 @@
 //!
 //! The tests run the programs of `c/client` on evensong. Each program's header describes what it checks.
 
+mod confined;
 mod dispatch;
 mod refused;
 
