@@ -1,8 +1,8 @@
 //! Command-line parsing: the options of corosync 3.1, plus `--strict` for the configuration test.
 //!
 //! As in corosync, an unknown option exits with status 1, `-v` prints the version and exits even if other valid options
-//! are given, and an option may be repeated (the last `-c` wins). Unlike in corosync, positional arguments are rejected
-//! instead of ignored, and `--help` is not an error.
+//! are given, an option may be repeated (the last `-c` wins), and a start ignores operands. Unlike in corosync, `-t`
+//! rejects operands, because `-t FILE` would check another file, and `--help` is not an error.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
 use clap_complete::Shell;
+use evensong_proto::text::printable;
 use evensong_proto::COROSYNC_VERSION;
 
 use crate::error::exit;
@@ -46,6 +47,9 @@ pub struct Args {
     /// Print a shell completion script and exit
     #[arg(long, value_name = "SHELL")]
     pub completions: Option<Shell>,
+    /// Ignored with a warning
+    #[arg(hide = true)]
+    pub operands: Vec<OsString>,
 }
 
 /// What the command line asks for.
@@ -69,6 +73,11 @@ where
     match Args::try_parse_from(&line) {
         Ok(args) if args.version => Command::Show(version_text(version)),
         Ok(Args { completions: Some(shell), .. }) => Command::Show(completions(shell, Path::new(&line[0]))),
+        Ok(Args { test: true, operands, .. }) if !operands.is_empty() => {
+            let operand = printable(operands[0].as_encoded_bytes());
+            let text = format!("error: unexpected argument '{operand}'; to check that file, run with -t -c FILE\n");
+            Command::Refuse(text, exit::USAGE)
+        }
         Ok(args) => Command::Run(args),
         Err(error) if error.kind() == ErrorKind::DisplayHelp => Command::Show(error.to_string()),
         Err(error) => Command::Refuse(error.to_string(), exit::USAGE),
@@ -108,8 +117,8 @@ mod tests {
     }
 
     #[test]
-    fn unknown_switches_and_operands_are_refused_with_status_1() {
-        for line in [&["-X"][..], &["--nonsense"], &["operand"], &["-c"], &["--strict"]] {
+    fn unknown_switches_and_operands_of_the_test_are_refused_with_status_1() {
+        for line in [&["-X"][..], &["--nonsense"], &["-t", "operand"], &["-c"], &["--strict"]] {
             let Command::Refuse(text, 1) = args(line) else { panic!("{line:?} must be refused") };
             assert!(text.contains("error:"), "{text}");
         }

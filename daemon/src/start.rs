@@ -11,6 +11,7 @@ use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
 use evensong_core::time::Instant;
+use evensong_proto::text::printable;
 use evensong_proto::{Value, COROSYNC_VERSION, DEFAULT_RUN_DIR};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
@@ -81,6 +82,10 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
         Subsystem::Main,
         "Evensong {version} (in place of Corosync Cluster Engine {COROSYNC_VERSION}) starting up"
     );
+    for operand in &args.operands {
+        let operand = printable(operand.as_encoded_bytes());
+        log::warning!(Subsystem::Main, "Ignoring the argument '{operand}'. To name a configuration file, use -c");
+    }
     if let Source::File(path) = &source {
         log::notice!(Subsystem::Config, "Using configuration file {}", path.display());
     }

@@ -15,6 +15,7 @@ mod keygen;
 mod many;
 mod metrics;
 mod notifyd;
+mod operands;
 mod quorumtool;
 mod same;
 mod schema;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
 use evensong_command::output::cfg::Outcome;
-use evensong_command::{code_name, complain, print, print_json, Failure, Service, Session};
+use evensong_command::{code_name, complain, print, print_json, Failure, Operands, Service, Session};
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::NodeId;
@@ -52,12 +52,13 @@ struct Arguments {
     reopen: bool,
     /// Terminate the daemon on a node
     #[arg(short, long, value_name = "NODE", overrides_with_all = ACTIONS, value_parser = node_id)]
+    #[arg(conflicts_with = "operands")]
     kill: Option<u32>,
     /// Show the addresses of a node
     #[arg(short, long, value_name = "NODE", overrides_with_all = ACTIONS, value_parser = node_id)]
     address: Option<u32>,
     /// Shut down the local daemon unless a client vetoes it
-    #[arg(short = 'H', long, overrides_with_all = ACTIONS)]
+    #[arg(short = 'H', long, overrides_with_all = ACTIONS, conflicts_with = "operands")]
     shutdown: bool,
     /// With -H: ignore vetoes
     #[arg(long)]
@@ -68,6 +69,8 @@ struct Arguments {
     /// Ignored; accepted for compatibility
     #[arg(short = 'r', hide = true)]
     _reenable: bool,
+    #[command(flatten)]
+    operands: Operands,
 }
 
 fn node_id(text: &str) -> Result<u32, String> {
@@ -79,6 +82,7 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
+    arguments.operands.ignore();
     let json = arguments.json;
     match &arguments {
         Arguments { status: true, .. } => {

@@ -8,6 +8,7 @@ mod completions;
 mod failure;
 pub mod groups;
 mod maps;
+mod operands;
 pub mod output;
 pub mod progress;
 pub mod quorum;
@@ -26,6 +27,7 @@ use serde::Serialize;
 
 pub use failure::{code_name, corosync_is_running, instance, sandbox_node, Failure};
 pub use maps::Maps;
+pub use operands::Operands;
 
 /// Runs a command: parses its arguments, and turns its result into an exit status. Invalid arguments exit with status
 /// 1, as in corosync's commands.

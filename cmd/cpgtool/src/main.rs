@@ -9,7 +9,7 @@ use clap::Parser;
 use evensong_command::groups::{self, escaped, Member};
 use evensong_command::output::status::Process;
 use evensong_command::output::Group;
-use evensong_command::{print_json, Failure, Service, Session};
+use evensong_command::{print_json, Failure, Operands, Service, Session};
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::{GroupName, NodeId};
@@ -31,6 +31,8 @@ struct Arguments {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    operands: Operands,
 }
 
 fn main() -> ExitCode {
@@ -38,6 +40,7 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
+    arguments.operands.ignore();
     let open = |service, what: &str| {
         Session::open_command(service).map_err(|error| {
             Failure::connect(&format!("Could not initialize {what} API error {}", error.code()), error)

@@ -1,6 +1,7 @@
 //! The command-line options of `corosync-notifyd`.
 
 use clap::Parser;
+use evensong_command::Operands;
 
 /// Report membership, quorum, link and client connection events
 #[derive(Parser)]
@@ -33,6 +34,8 @@ pub struct Arguments {
     /// Show this help
     #[arg(short)]
     pub help: bool,
+    #[command(flatten)]
+    pub operands: Operands,
 }
 
 impl Arguments {

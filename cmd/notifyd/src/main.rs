@@ -20,6 +20,7 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
+    arguments.operands.ignore();
     if arguments.help {
         // As in corosync, the help goes to standard error, with exit status 1.
         return Err(Failure::new(Arguments::command().render_help().to_string().trim_end()));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 use evensong_command::quorum::{flag, Cluster};
-use evensong_command::{code_name, print, Failure};
+use evensong_command::{code_name, print, Failure, Operands};
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::Request;
 use evensong_proto::COROSYNC_VERSION;
@@ -44,12 +44,14 @@ struct Arguments {
     parsable: bool,
     /// Set the votes of this node, or of the one given by -n
     #[arg(short, value_name = "VOTES", overrides_with_all = ACTIONS, value_parser = votes, allow_negative_numbers = true)]
+    #[arg(conflicts_with = "operands")]
     votes: Option<u32>,
     /// The node for -v
     #[arg(short, value_name = "NODE", value_parser = node_id, allow_negative_numbers = true)]
     node: Option<u32>,
     /// Set the cluster's expected votes
     #[arg(short, value_name = "VOTES", overrides_with_all = ACTIONS, value_parser = expected, allow_negative_numbers = true)]
+    #[arg(conflicts_with = "operands")]
     expected: Option<u32>,
     /// Show node ids in hexadecimal
     #[arg(short = 'H')]
@@ -61,7 +63,7 @@ struct Arguments {
     #[arg(short, value_name = "ORDER", value_enum, default_value = "a")]
     order: Order,
     /// Forcibly unregister the local quorum device. Dangerous: its votes are lost
-    #[arg(short = 'f', overrides_with_all = ACTIONS)]
+    #[arg(short = 'f', overrides_with_all = ACTIONS, conflicts_with = "operands")]
     unregister: bool,
     /// Show the version
     #[arg(short = 'V')]
@@ -69,6 +71,8 @@ struct Arguments {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    operands: Operands,
 }
 
 /// Order of the nodes.
@@ -105,6 +109,7 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
+    arguments.operands.ignore();
     if arguments.version {
         print(&format!("corosync-quorumtool version: {COROSYNC_VERSION}\n"));
         return Ok(0);
