@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use chrono::{DateTime, Local, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, TimeZone};
 use evensong_command::output::history::Event;
+use evensong_command::output::quorum::ring_text;
 use evensong_command::{complain, print, print_json, printable, Failure};
 use evensong_daemon::history::{self, Record, Timeline};
 
@@ -112,6 +113,11 @@ fn duration(ms: u64) -> String {
     }
 }
 
+/// The record's text, with a ring id spelled as in the log.
+fn description(record: &Record) -> String {
+    record.ring().map_or_else(|| record.text.clone(), |id| record.text.replacen(id, &ring_text(id), 1))
+}
+
 /// The timeline, with a heading for each day.
 pub fn text(records: &[Record], width: Option<usize>) -> String {
     let (mut out, mut day) = (String::new(), None);
@@ -124,7 +130,7 @@ pub fn text(records: &[Record], width: Option<usize>) -> String {
                 time.format("%:z")
             );
         }
-        let mut text = record.text.clone();
+        let mut text = description(record);
         if let Some(ms) = record.duration_ms {
             text += &format!(" [{}]", duration(ms));
         }

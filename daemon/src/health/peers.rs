@@ -113,8 +113,7 @@ impl Peers {
         }
         self.ring = ring;
         let count = self.members.len();
-        let mut text =
-            format!("Ring {}.{:x}, {count} {}", ring.rep.0, ring.seq, if count == 1 { "member" } else { "members" });
+        let mut text = format!("{count} {}", if count == 1 { "member" } else { "members" });
         if !joined.is_empty() {
             text += &format!("; joined: {}", layout.names(joined));
         }
@@ -126,7 +125,7 @@ impl Peers {
         let is_cut_off = by_cause.get(&Kind::Silent).is_some_and(|silent| silent.len() > stayed.len());
         let cause = if is_cut_off { Some(Kind::NoContact) } else { by_cause.keys().next().copied() };
         let charged = if is_cut_off { stayed } else { left };
-        Record { cause: cause.map(Kind::name), charged, ..Record::new(event::MEMBERSHIP, text) }
+        Record { cause: cause.map(Kind::name), charged, ..Record::membership(ring, &text) }
     }
 
     /// Updates the link states, and returns history records for the links that failed or recovered.

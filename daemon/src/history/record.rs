@@ -5,11 +5,15 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use evensong_proto::ids::RingId;
 use serde::{Deserialize, Serialize};
 
 const MARKER: &[u8] = b"evh1 ";
 /// The bytes before the JSON object: the marker, eight digits of CRC and a space.
 const HEADER: usize = MARKER.len() + 9;
+
+/// The start of a `membership` event's text, which the ring id and a comma follow.
+const RING: &str = "Ring ";
 
 /// The values of [`Record::event`].
 #[allow(missing_docs, reason = "evensong(8) describes them")]
@@ -66,6 +70,19 @@ impl Record {
     pub fn new(event: &str, text: impl Into<String>) -> Record {
         let time_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
         Record { time_ms, event: event.to_owned(), text: text.into(), ..Record::default() }
+    }
+
+    /// The event of a new ring, with a `description` of its members.
+    ///
+    /// Every release stores the representative in decimal, because the id matches the records of different nodes.
+    pub fn membership(ring: RingId, description: &str) -> Record {
+        Record::new(event::MEMBERSHIP, format!("{RING}{}.{:x}, {description}", ring.rep.0, ring.seq))
+    }
+
+    /// The ring id as it is stored, if the record is that of a new ring.
+    pub fn ring(&self) -> Option<&str> {
+        let text = self.text.strip_prefix(RING).filter(|_| self.event == event::MEMBERSHIP)?;
+        text.split(',').next()
     }
 
     /// Sets its duration.

@@ -9,12 +9,6 @@ use super::{event, Record};
 /// The members of a healthy ring install it within this time of each other, so a smaller difference is not corrected.
 const TOLERANCE_MS: u64 = 1000;
 
-/// The ring id, if the record is that of a new membership.
-fn ring(record: &Record) -> Option<&str> {
-    let text = record.text.strip_prefix("Ring ").filter(|_| record.event == event::MEMBERSHIP)?;
-    text.split(',').next()
-}
-
 /// The reference time of each ring that several nodes recorded: the median of their timestamps. Of two middle values
 /// the later one is used, because a pause makes a clock lag.
 #[derive(Debug)]
@@ -24,7 +18,7 @@ impl RingTimes {
     pub fn new<'a>(records: impl Iterator<Item = &'a Record>) -> RingTimes {
         let mut seen = BTreeMap::<&str, Vec<(u64, u32)>>::new();
         for record in records {
-            ring(record).into_iter().for_each(|id| seen.entry(id).or_default().push((record.time_ms, record.node)));
+            record.ring().into_iter().for_each(|id| seen.entry(id).or_default().push((record.time_ms, record.node)));
         }
         let median = |(id, mut times): (&str, Vec<(u64, u32)>)| {
             times.sort_unstable_by_key(|(_, node)| *node);
@@ -40,7 +34,7 @@ impl RingTimes {
     /// The milliseconds to add to the record's time, if the record is that of a ring with a reference time. The result
     /// is 0 if the difference is below `TOLERANCE_MS`.
     fn measure(&self, record: &Record) -> Option<i64> {
-        let time = *self.0.get(ring(record)?)?;
+        let time = *self.0.get(record.ring()?)?;
         Some(if time.abs_diff(record.time_ms) < TOLERANCE_MS { 0 } else { time.wrapping_sub(record.time_ms) as i64 })
     }
 

@@ -62,8 +62,8 @@ pub struct Device {
     pub master_wins: bool,
 }
 
-/// Converts a ring id from the form in the JSON output, where the representative is decimal, to the form that corosync
-/// prints, where both parts are hexadecimal.
+/// Converts a ring id from the form in JSON and history files, where the representative is decimal, to the form that
+/// corosync prints, where both parts are hexadecimal.
 pub fn ring_text(json: &str) -> String {
     let parts = json.split_once('.').and_then(|(node, seq)| Some((node.parse::<u32>().ok()?, seq)));
     parts.map_or_else(|| json.to_owned(), |(node, seq)| format!("{node:x}.{seq}"))
