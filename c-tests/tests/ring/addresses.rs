@@ -1,5 +1,7 @@
 //! Nodes that the nodelist gives by host name, or that have large node ids.
 
+use std::time::Duration;
+
 use c_tests::lab::{Config, Engine, Lab, Node};
 use c_tests::stage;
 
@@ -61,6 +63,38 @@ fn a_node_is_not_quorate_until_it_has_a_reachable_address() {
     }
 }
 
+/// A node of an orchestrator often starts before DNS has its new address.
+#[test]
+fn a_link_follows_its_names_until_it_has_worked_and_then_needs_a_reload() {
+    const RIGHT: &str = "10.88.0.1 node1\n10.88.0.2 node2\n";
+    const MOVED: &str = "10.88.0.1 node1\n10.88.0.22 node2\n";
+    for transport in ["udpu", "udp", "knet"] {
+        let Some(lab) = named_pair(transport) else { return };
+        let (first, second) = (lab.node(1), lab.node(2));
+        for node in lab.nodes() {
+            node.write("/etc/hosts", "10.88.0.1 node1\n10.88.0.99 node2\n");
+            node.start(Engine::Evensong);
+            node.wait_for_log("Resolved node2 to 10.88.0.99");
+        }
+        lab.nodes().iter().for_each(|node| node.write("/etc/hosts", RIGHT));
+        lab.wait_for_ring(&[1, 2]);
+
+        second.stop();
+        second.shell("ip address add 10.88.0.22/24 dev eth0");
+        lab.nodes().iter().for_each(|node| node.write("/etc/hosts", MOVED));
+        second.start(Engine::Evensong);
+        lab.wait_until("status names the reload", || {
+            let (_, status) = run(first, "evensong status");
+            status.contains("node2 now resolves to 10.88.0.22") && status.contains("corosync-cfgtool -R")
+        });
+        // This covers two of the periodic lookups, and the timeout of the link.
+        std::thread::sleep(Duration::from_secs(5));
+        assert!(!first.log().contains("Resolved node2 to 10.88.0.22"), "{}", first.log());
+        first.tool("corosync-cfgtool -R");
+        lab.wait_for_ring(&[1, 2]);
+    }
+}
+
 /// Guards against a reload moving the link to the new address of a host name.
 #[test]
 fn a_reload_keeps_the_addresses_of_a_working_link() {
@@ -106,8 +140,14 @@ fn ring_ids_are_hexadecimal() {
     lab.configure(Config::default().id(1, 1001).id(2, 1002).section(QUORUM));
     lab.form(&[Engine::Evensong; 2]);
     lab.node(1).wait_for_log("A new membership (3e9.");
-    for command in ["corosync-quorumtool -s", "evensong status"] {
+    for command in ["corosync-quorumtool -s", "evensong status", "evensong history", "evensong report"] {
+        lab.wait_until(command, || run(lab.node(1), command).1.contains(" 3e9."));
         let (_, text) = run(lab.node(1), command);
-        assert!(text.contains(" 3e9."), "{text}");
+        assert!(!text.contains("Ring 1001."), "{text}");
+    }
+    // The files of all releases must have one spelling, by which a merged history matches their rings.
+    for command in ["evensong history --json", "PATH=/usr/bin cat /var/lib/corosync/history_1001"] {
+        let (_, text) = run(lab.node(1), command);
+        assert!(text.contains("Ring 1001.") && !text.contains("Ring 3e9."), "{text}");
     }
 }

@@ -1,51 +1,75 @@
 //! Resolves host names on a separate thread, because the resolver may block and the event loop must not.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::mpsc::{channel, Receiver, Sender};
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::wakeup::Wakeup;
 
-/// A name, and its addresses or the resolver's error.
-pub type Answer = (String, Result<Vec<IpAddr>, String>);
+/// How often the names of [`Occasion::Retry`] are looked up.
+pub const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Why a name is looked up. A later variant lets the answer change more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Occasion {
+    /// The name has no address, or its link has never worked.
+    Retry,
+    /// The daemon has started, or an operator has requested a reload.
+    Load,
+}
+
+/// The result of one lookup.
+#[derive(Debug)]
+pub struct Answer {
+    pub occasion: Occasion,
+    /// The name's addresses, or the resolver's error.
+    pub found: Result<Vec<IpAddr>, String>,
+}
+
+/// The answers by name.
+pub type Answers = BTreeMap<String, Answer>;
 
 /// The event loop's handle of the resolver thread. The thread ends when this is dropped.
 #[derive(Debug)]
 pub struct Names {
-    ask: Sender<String>,
-    answers: Receiver<Answer>,
+    ask: Sender<(String, Occasion)>,
+    answers: Receiver<(String, Answer)>,
     wakeup_fd: Arc<Wakeup>,
     /// The number of lookups in progress.
     in_progress: usize,
     /// Names that wait until those lookups have finished.
-    queued: BTreeSet<String>,
+    queued: BTreeMap<String, Occasion>,
 }
 
 impl Names {
     /// Starts the thread.
     pub fn new() -> io::Result<Names> {
-        let (ask, asked) = channel::<String>();
+        let (ask, asked) = channel::<(String, Occasion)>();
         let (answer, answers) = channel();
         let wakeup_fd = Arc::new(Wakeup::new()?);
         let notify = Arc::clone(&wakeup_fd);
         std::thread::Builder::new().name("names".to_owned()).spawn(move || {
-            while let Ok(name) = asked.recv() {
+            while let Ok((name, occasion)) = asked.recv() {
                 let found = look_up(&name);
-                if answer.send((name, found)).is_err() {
+                if answer.send((name, Answer { occasion, found })).is_err() {
                     return;
                 }
                 notify.signal();
             }
         })?;
-        Ok(Names { ask, answers, wakeup_fd, in_progress: 0, queued: BTreeSet::new() })
+        Ok(Names { ask, answers, wakeup_fd, in_progress: 0, queued: BTreeMap::new() })
     }
 
     /// Requests lookups. While earlier ones are in progress, the names are queued without duplicates.
-    pub fn ask<'a>(&mut self, names: impl Iterator<Item = &'a str>) {
-        self.queued.extend(names.map(str::to_owned));
+    pub fn ask<'a>(&mut self, names: impl Iterator<Item = &'a str>, occasion: Occasion) {
+        for name in names {
+            let queued = self.queued.entry(name.to_owned()).or_insert(occasion);
+            *queued = occasion.max(*queued);
+        }
         self.start_queued();
     }
 
@@ -57,9 +81,9 @@ impl Names {
     }
 
     /// Takes the results of the finished lookups.
-    pub fn take(&mut self) -> BTreeMap<String, Result<Vec<IpAddr>, String>> {
+    pub fn take(&mut self) -> Answers {
         self.wakeup_fd.reset();
-        let answers: Vec<Answer> = self.answers.try_iter().collect();
+        let answers: Vec<(String, Answer)> = self.answers.try_iter().collect();
         self.in_progress = self.in_progress.saturating_sub(answers.len());
         self.start_queued();
         answers.into_iter().collect()
@@ -87,16 +111,18 @@ mod tests {
     #[test]
     fn answers_wake_the_loop() {
         let mut names = Names::new().expect("a thread can be started");
-        names.ask(["no such name"].into_iter());
+        names.ask(["no such name"].into_iter(), Occasion::Retry);
         // As if a reload had added a name while the first lookup runs.
-        names.ask(["localhost"].into_iter());
+        names.ask(["localhost"].into_iter(), Occasion::Load);
+        names.ask(["localhost"].into_iter(), Occasion::Retry);
         let mut answers = BTreeMap::new();
         while answers.len() < 2 {
             let mut fds = [PollFd::new(names.as_fd(), PollFlags::POLLIN)];
             assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "an answer must wake the event loop");
             answers.extend(names.take());
         }
-        assert!(answers["localhost"].as_ref().is_ok_and(|found| found.iter().all(IpAddr::is_loopback)));
-        assert!(answers["no such name"].is_err());
+        assert!(answers["localhost"].found.as_ref().is_ok_and(|found| found.iter().all(IpAddr::is_loopback)));
+        assert_eq!(answers["localhost"].occasion, Occasion::Load);
+        assert!(answers["no such name"].found.is_err());
     }
 }

@@ -3,6 +3,9 @@
 //! The configuration file and the resolver offer candidate addresses, and [`AddressBook`] chooses among them. The local
 //! and the remote address of a working link never change, because switching to a wrong address from `/etc/hosts` would
 //! expel a member. Callers pass the peers with a working link as `working`.
+//!
+//! A name may be outdated when the daemon starts, so a link follows its names until it first works. After that, only a
+//! reload moves it, and only while it is down.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,6 +13,7 @@ use std::net::IpAddr;
 use evensong_core::output::LogLevel;
 use evensong_proto::ids::NodeId;
 
+use crate::net::names::{Answer, Answers, Occasion};
 use crate::net::plan::{IpVersion, NetConfig, Peer};
 use crate::net::port::socket_address;
 use crate::net::port::Destination;
@@ -32,6 +36,8 @@ pub struct Listed {
     offered: Vec<IpAddr>,
     /// Whether it was reported that its address family differs from the local one.
     mismatched: bool,
+    /// Whether the link to it has worked since the daemon started. For the local node, the link to any peer counts.
+    has_worked: bool,
 }
 
 impl Listed {
@@ -53,6 +59,20 @@ impl Listed {
         if why != self.lookup_error {
             reports.log(LogLevel::Warning, format!("Cannot resolve {}: {why}", self.host));
             why.clone_into(&mut self.lookup_error);
+        }
+    }
+
+    /// Records a lookup that no operator has requested, for a name that has an address. Loopback addresses and those that
+    /// are `taken` by other nodes are ignored: they are the typical results of a wrong `/etc/hosts` or of a wildcard.
+    fn follow(&mut self, found: &[IpAddr], taken: &[IpAddr], version: IpVersion) {
+        let is_free =
+            |address: &IpAddr| !address.is_loopback() && !address.is_unspecified() && !taken.contains(address);
+        let is_usable = |address: &IpAddr| {
+            Some(*address) == self.address || is_free(address) && version.choose(&[*address]).is_some()
+        };
+        let usable: Vec<IpAddr> = found.iter().copied().filter(is_usable).collect();
+        if !usable.is_empty() {
+            self.offered = usable;
         }
     }
 
@@ -128,6 +148,7 @@ impl AddressBook {
             lookup_error: String::new(),
             offered: host.parse().into_iter().collect(),
             mismatched: false,
+            has_worked: false,
         };
         AddressBook {
             own: listed(NodeId(0), own),
@@ -151,6 +172,12 @@ impl AddressBook {
                 peer.address = old.address.or(peer.address);
             }
         }
+        for old in self.list.iter().filter(|old| old.has_worked) {
+            let is_same = |peer: &&mut Listed| peer.host == old.host || peer.node == old.node && old.node != NodeId(0);
+            new.list.iter_mut().filter(is_same).for_each(|peer| peer.has_worked = true);
+        }
+        new.own.has_worked = self.own.has_worked;
+        working.iter().for_each(|node| new.mark_working(*node));
         if !working.is_empty() {
             new.own.address = self.own.address.or(new.own.address);
         }
@@ -216,24 +243,45 @@ impl AddressBook {
         }
     }
 
-    /// The host names to resolve: `all` of them, or only those without an address.
-    pub fn names(&self, all: bool) -> impl Iterator<Item = &str> {
-        let listed = self.list.iter().chain([&self.own]);
-        let name = |host: &str| host.parse::<IpAddr>().is_err();
-        listed.filter(move |listed| name(&listed.host) && (all || listed.address.is_none())).map(|l| l.host.as_str())
+    /// Records that the link to the peer `node` works.
+    pub fn mark_working(&mut self, node: NodeId) {
+        self.own.has_worked = true;
+        self.list.iter_mut().filter(|peer| peer.node == node).for_each(|peer| peer.has_worked = true);
     }
 
-    /// Records the resolver's answers, and chooses the addresses again. Returns whether an address changed.
+    /// The host names to resolve on this occasion.
+    pub fn names(&self, occasion: Occasion) -> impl Iterator<Item = &str> {
+        // Without peers, a link never works, and its local name would be looked up forever.
+        let follows = |listed: &Listed| !listed.has_worked && !self.list.is_empty();
+        let is_due = move |listed: &&Listed| occasion == Occasion::Load || listed.address.is_none() || follows(listed);
+        let hosts = self.list.iter().chain([&self.own]).filter(is_due).map(|listed| listed.host.as_str());
+        hosts.filter(|host| host.parse::<IpAddr>().is_err())
+    }
+
+    /// The addresses that the nodes use.
+    pub fn taken(&self) -> impl Iterator<Item = IpAddr> + '_ {
+        self.list.iter().chain([&self.own]).filter_map(|listed| listed.address)
+    }
+
+    /// Records the resolver's answers, and chooses the addresses again. `taken` has the addresses of all nodes on all
+    /// links. Returns whether an address changed.
     pub fn found(
         &mut self,
-        answers: &BTreeMap<String, Result<Vec<IpAddr>, String>>,
+        answers: &Answers,
         working: &[NodeId],
+        taken: &mut Vec<IpAddr>,
         reports: &mut Reports,
     ) -> bool {
-        for listed in self.list.iter_mut().chain([&mut self.own]) {
-            if let Some(answer) = answers.get(&listed.host) {
-                listed.record(answer, self.ip_version, reports);
+        let peers = self.list.iter_mut().map(|peer| (working.contains(&peer.node), peer));
+        for (works, listed) in peers.chain([(!working.is_empty(), &mut self.own)]) {
+            let Some(Answer { occasion, found }) = answers.get(&listed.host) else { continue };
+            if *occasion == Occasion::Load || listed.address.is_none() {
+                listed.record(found, self.ip_version, reports);
+            } else if !works && !listed.has_worked {
+                listed.follow(found.as_deref().unwrap_or_default(), taken, self.ip_version);
             }
+            // Two names must not move to the same address at once.
+            taken.extend(&listed.offered);
         }
         self.choose_addresses(working, reports)
     }
@@ -312,11 +360,21 @@ mod tests {
     }
 
     /// Answers one lookup, and returns the log. An empty `addresses` stands for a failed lookup.
-    fn answer(peers: &mut AddressBook, name: &str, addresses: &str, working: &[NodeId]) -> String {
+    fn answer_on(
+        occasion: Occasion,
+        peers: &mut AddressBook,
+        name: &str,
+        addresses: &str,
+        working: &[NodeId],
+    ) -> String {
         let found = addresses.split(' ').map(str::parse).collect::<Result<_, _>>().map_err(|_| "unknown".to_owned());
-        let mut reports = Reports::default();
-        peers.found(&BTreeMap::from([(name.to_owned(), found)]), working, &mut reports);
+        let (mut reports, mut taken) = (Reports::default(), peers.taken().collect());
+        peers.found(&Answers::from([(name.to_owned(), Answer { occasion, found })]), working, &mut taken, &mut reports);
         log(reports)
+    }
+
+    fn answer(peers: &mut AddressBook, name: &str, addresses: &str, working: &[NodeId]) -> String {
+        answer_on(Occasion::Load, peers, name, addresses, working)
     }
 
     /// The addresses in use, the local one first.
@@ -351,7 +409,8 @@ mod tests {
     #[test]
     fn names_get_their_addresses() {
         let mut peers = AddressBook::new(&config("10.0.0.1", &["10.0.0.2", "b"], 5405));
-        assert_eq!(peers.names(true).collect::<Vec<_>>(), ["b"]);
+        peers.mark_working(NodeId(3));
+        assert_eq!(peers.names(Occasion::Load).collect::<Vec<_>>(), ["b"]);
         for (found, logged, address) in [
             ("", "Cannot resolve b: unknown\n", "-"),
             ("", "", "-"),
@@ -362,7 +421,39 @@ mod tests {
         ] {
             assert_eq!(answer(&mut peers, "b", found, PEER), logged);
             assert_eq!(used(&peers), format!("10.0.0.1 10.0.0.2 {address}"));
-            assert_eq!(peers.names(false).count(), usize::from(address == "-"));
+            assert_eq!(peers.names(Occasion::Retry).count(), usize::from(address == "-"));
+        }
+    }
+
+    #[test]
+    fn a_link_that_has_never_worked_follows_its_names_to_free_addresses() {
+        let mut peers = resolved("10.0.0.1", "127.0.1.1 10.0.0.2");
+        for (name, found, expected) in [
+            ("b", "127.0.1.1", "10.0.0.1 10.0.0.2"),
+            ("b", "0.0.0.0", "10.0.0.1 10.0.0.2"),
+            ("b", "10.0.0.1", "10.0.0.1 10.0.0.2"),
+            ("a", "10.0.0.2", "10.0.0.1 10.0.0.2"),
+            ("b", "", "10.0.0.1 10.0.0.2"),
+            ("b", "10.0.0.9 10.0.0.2", "10.0.0.1 10.0.0.2"),
+            ("b", "10.0.0.1 10.0.0.3", "10.0.0.1 10.0.0.3"),
+            ("a", "10.0.0.2", "10.0.0.2 10.0.0.3"),
+        ] {
+            answer_on(Occasion::Retry, &mut peers, name, found, &[]);
+            assert_eq!(used(&peers), expected, "{name} {found}");
+            assert_eq!(peers.names(Occasion::Retry).count(), 2);
+        }
+    }
+
+    #[test]
+    fn only_a_reload_moves_a_link_that_has_worked() {
+        let mut old = resolved("10.0.0.1", "10.0.0.2");
+        old.mark_working(PEER[0]);
+        let mut peers = old.carried_over(AddressBook::new(&config("a", &["b"], 5405)), &[], &mut Reports::default());
+        assert_eq!(peers.names(Occasion::Retry).count(), 0);
+        for (occasion, expected) in [(Occasion::Retry, "10.0.0.1 10.0.0.2"), (Occasion::Load, "10.0.1.1 10.0.1.2")] {
+            answer_on(occasion, &mut peers, "a", "10.0.1.1", &[]);
+            answer_on(occasion, &mut peers, "b", "10.0.1.2", &[]);
+            assert_eq!(used(&peers), expected);
         }
     }
 

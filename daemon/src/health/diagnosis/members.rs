@@ -109,7 +109,8 @@ fn describe(
         ),
         Kind::NameMoved => (
             format!("On {names}, {detail}"),
-            "Correct /etc/hosts or DNS there: after a restart the link would use the new address",
+            "If that is a mistake, correct /etc/hosts or DNS there. Otherwise run corosync-cfgtool -R there: \
+             a link that is down then uses the new address, and a working link after the next restart",
         ),
         Kind::WrongName => (
             format!("This node runs as {names}: {detail}"),

@@ -15,6 +15,7 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 
 use super::transmit::Transmitter;
 use crate::net::interface::Interfaces;
+use crate::net::names::{Answers, Occasion};
 use crate::net::peers::{AddressBook, Listed};
 use crate::net::plan::{LinkConfig, NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Port};
@@ -186,21 +187,24 @@ impl Sockets {
         self.0.iter().filter_map(|link| Some((link.number, link.fault.clone()?))).collect()
     }
 
-    /// All host names, or only the unresolved ones.
-    pub fn names(&self, all: bool) -> impl Iterator<Item = &str> {
-        self.0.iter().flat_map(move |link| link.peers.names(all))
+    /// The host names to resolve on this occasion.
+    pub fn names(&self, occasion: Occasion) -> impl Iterator<Item = &str> {
+        self.0.iter().flat_map(move |link| link.peers.names(occasion))
     }
 
-    /// Takes the resolver's answers.
-    pub fn resolved(
-        &mut self,
-        answers: &BTreeMap<String, Result<Vec<IpAddr>, String>>,
-        working: &ReachablePeers,
-        reports: &mut Reports,
-    ) {
+    /// Takes the resolver's answers. Returns whether they may affect a socket, a destination or a fault.
+    pub fn resolved(&mut self, answers: &Answers, working: &ReachablePeers, reports: &mut Reports) -> bool {
+        let (mut taken, mut affects) = (self.0.iter().flat_map(|link| link.peers.taken()).collect(), false);
         for link in &mut self.0 {
-            link.peers.found(answers, working.on(link.number), reports);
+            affects |= link.peers.found(answers, working.on(link.number), &mut taken, reports);
+            affects |= link.peers.own().is_none();
         }
+        affects
+    }
+
+    /// Records that a path to a peer works.
+    pub fn mark_working(&mut self, path: Path) {
+        self.0.iter_mut().filter(|link| link.number == path.link).for_each(|link| link.peers.mark_working(path.node));
     }
 
     pub fn ports(&self) -> impl Iterator<Item = (LinkId, &Port)> {

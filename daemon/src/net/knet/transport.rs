@@ -30,7 +30,7 @@ use super::sockets::{Binding, ReachablePeers, Sockets, SOCKET};
 use super::transmit::{Counters, Failure, Transmitter};
 use crate::net::buffers::Buffers;
 use crate::net::interface::Interfaces;
-use crate::net::names::Names;
+use crate::net::names::{Names, Occasion, RETRY_INTERVAL};
 use crate::net::reports::Reports;
 use crate::net::{Event, LinkConfig, NetConfig, Outbox, Route, SocketBuffers, Stats, Symptom, Symptoms, Transport};
 use crate::wakeup::ready;
@@ -42,8 +42,6 @@ const NAMES: u64 = SOCKET + 2;
 /// The epoll key for sockets that have send space again.
 const WRITABLE: u64 = SOCKET + 3;
 
-/// How often unresolved names are looked up.
-const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Upper limit of the preferred frame size: larger frames would make Totem's window, which counts frames, too coarse.
 /// With compression, this size is always preferred, because a frame as small as one datagram compresses poorly.
 const LARGE_FRAME: u32 = 9000;
@@ -148,11 +146,11 @@ impl Knet {
         CoreInstant(now.duration_since(self.epoch).as_nanos() as u64)
     }
 
-    fn resolve(&mut self, all: bool, now: Instant) {
+    fn resolve(&mut self, occasion: Occasion, now: Instant) {
         if let Some(names) = &mut self.names {
-            names.ask(self.sockets.names(all));
+            names.ask(self.sockets.names(occasion), occasion);
         }
-        self.resolve_at = self.sockets.names(false).next().map(|_| now + RESOLVE_INTERVAL);
+        self.resolve_at = self.sockets.names(Occasion::Retry).next().map(|_| now + RETRY_INTERVAL);
     }
 
     fn check_sockets(&mut self, now: Instant) {
@@ -216,6 +214,9 @@ impl Knet {
     fn report_links(&mut self) {
         let links = self.sockets.status(self.node, &self.engine);
         if links != self.links {
+            for status in self.engine.links().filter(|status| status.connected) {
+                self.sockets.mark_working(status.path);
+            }
             self.links.clone_from(&links);
             self.reports.push(Event::Links(links));
         }
@@ -354,8 +355,9 @@ impl Transport for Knet {
                 }
                 (NAMES, Some(names)) => {
                     let working = ReachablePeers::new(&self.engine, &self.members);
-                    self.sockets.resolved(&names.take(), &working, &mut self.reports);
-                    self.check_sockets(now);
+                    if self.sockets.resolved(&names.take(), &working, &mut self.reports) {
+                        self.check_sockets(now);
+                    }
                 }
                 (WRITABLE, ..) => self.transmitter.resume(&mut self.counters),
                 _ => {}
@@ -374,7 +376,7 @@ impl Transport for Knet {
 
     fn tick(&mut self, now: Instant) {
         if self.resolve_at.is_some_and(|at| at <= now) {
-            self.resolve(false, now);
+            self.resolve(Occasion::Retry, now);
         }
         if self.check_at.is_some_and(|at| at <= now) {
             self.check_sockets(now);
@@ -437,7 +439,7 @@ impl Transport for Knet {
     }
 
     fn refresh(&mut self, now: Instant) {
-        self.resolve(true, now);
+        self.resolve(Occasion::Load, now);
         self.check_sockets(now);
     }
 

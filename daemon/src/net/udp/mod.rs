@@ -28,7 +28,7 @@ use self::identity::Identities;
 use self::ports::Ports;
 use crate::net::buffers::Buffers;
 use crate::net::interface::Interfaces;
-use crate::net::names::Names;
+use crate::net::names::{Names, Occasion, RETRY_INTERVAL};
 use crate::net::outbox::{count, Outbox};
 use crate::net::peers::AddressBook;
 use crate::net::plan::{NetConfig, TransportKind};
@@ -38,8 +38,6 @@ use crate::net::stats::Stats;
 use crate::net::{foreign, links, Event, Route, SocketBuffers, Symptom, Symptoms, Transport};
 use crate::wakeup::ready;
 
-/// How often unresolved names are looked up again.
-const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The maximum number of batches of multicasts that one `receive` call reads before it delivers the held tokens.
 const BATCHES: usize = 16;
 
@@ -99,7 +97,7 @@ impl Udp {
         epoll.add(&interfaces, EpollEvent::new(EpollFlags::EPOLLIN, WATCH))?;
         let peers = AddressBook::new(&config);
         let mut names = None;
-        if peers.names(true).next().is_some() {
+        if peers.names(Occasion::Load).next().is_some() {
             let thread = Names::new()?;
             epoll.add(&thread, EpollEvent::new(EpollFlags::EPOLLIN, NAMES))?;
             names = Some(thread);
@@ -126,7 +124,7 @@ impl Udp {
             reports,
             links: Vec::new(),
         };
-        net.resolve(true, now);
+        net.resolve(Occasion::Load, now);
         net.check_interface(now);
         Ok(net)
     }
@@ -276,20 +274,20 @@ impl Udp {
         }
     }
 
-    fn resolve(&mut self, all: bool, now: Instant) {
+    fn resolve(&mut self, occasion: Occasion, now: Instant) {
         self.resolve_at = None;
         let Some(names) = &mut self.names else { return };
-        names.ask(self.peers.names(all));
-        if self.peers.names(false).next().is_some() {
-            self.resolve_at = Some(now + RESOLVE_INTERVAL);
+        names.ask(self.peers.names(occasion), occasion);
+        if self.peers.names(Occasion::Retry).next().is_some() {
+            self.resolve_at = Some(now + RETRY_INTERVAL);
         }
     }
 
     fn on_resolved(&mut self, now: Instant) {
         let Some(names) = &mut self.names else { return };
         let answers = names.take();
-        let before = self.peers.own();
-        let changed = self.peers.found(&answers, &self.members, &mut self.reports);
+        let (before, mut taken) = (self.peers.own(), self.peers.taken().collect());
+        let changed = self.peers.found(&answers, &self.members, &mut taken, &mut self.reports);
         if self.peers.own() != before {
             self.close();
         }
@@ -375,7 +373,7 @@ impl Udp {
 impl Transport for Udp {
     fn reconfigure(&mut self, config: NetConfig, now: Instant) -> io::Result<()> {
         let peers = AddressBook::new(&config);
-        if self.names.is_none() && peers.names(true).next().is_some() {
+        if self.names.is_none() && peers.names(Occasion::Load).next().is_some() {
             let thread = Names::new()?;
             self.epoll.add(&thread, EpollEvent::new(EpollFlags::EPOLLIN, NAMES))?;
             self.names = Some(thread);
@@ -399,13 +397,16 @@ impl Transport for Udp {
     }
 
     fn set_members(&mut self, members: &[NodeId]) {
-        self.members.clear();
-        self.members.extend(members.iter().filter(|member| **member != self.node));
+        let others = members.iter().filter(|member| **member != self.node);
+        if !others.clone().eq(&self.members) {
+            self.members = others.copied().collect();
+            self.members.iter().for_each(|member| self.peers.mark_working(*member));
+        }
         self.discovery.as_mut().unwrap_or(&mut self.identities.guests).set_members(members);
     }
 
     fn refresh(&mut self, now: Instant) {
-        self.resolve(true, now);
+        self.resolve(Occasion::Load, now);
         self.check_interface(now);
     }
 
@@ -415,7 +416,7 @@ impl Transport for Udp {
 
     fn tick(&mut self, now: Instant) {
         if self.resolve_at.is_some_and(|at| at <= now) {
-            self.resolve(false, now);
+            self.resolve(Occasion::Retry, now);
         }
         if self.check_at.is_some_and(|at| at <= now) {
             self.check_interface(now);
