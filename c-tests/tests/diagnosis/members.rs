@@ -1,6 +1,8 @@
 //! Diagnostics for a ring whose members differ in their configuration or version, and the shell completion of cmap
 //! keys.
 
+use std::time::{Duration, Instant};
+
 use c_tests::lab::Engine::{Corosync, Evensong};
 use c_tests::lab::Lab;
 use c_tests::{stage, Program};
@@ -32,6 +34,38 @@ fn a_reload_with_a_changed_address_advises_adding_another_link() {
     scene.edit("ring0_addr: 10.88.0.2", "ring0_addr: 10.88.7.2");
     let done = scene.reload();
     assert!(done.stderr.contains("add the new addresses as another link"), "{done:?}");
+}
+
+/// The daemon exits within moments of its first packets, which must not count as a node that runs but is unreachable.
+#[test]
+fn a_start_with_an_old_config_version_is_never_blamed_on_the_network() {
+    for config in [knet(), udpu()] {
+        let Some(scene) = Scene::form(config.totem("config_version: 2")) else { return };
+        scene.await_health("before the fault");
+        let (lab, third) = (&scene.lab, scene.lab.node(3));
+        third.stop();
+        scene.edit("config_version: 2", "config_version: 1");
+        let logged = [1, 2].map(|node| lab.node(node).log().len());
+        for _ in 0..2 {
+            third.launch(Evensong);
+            third.ends();
+            third.wait_for_log("Received config version (2) is different than my config version (1)");
+            // The first second is left for the members to exchange their findings. Later, all evidence that the
+            // daemon ran expires.
+            let ended = Instant::now();
+            while ended.elapsed() < Duration::from_secs(8) {
+                std::thread::sleep(Duration::from_secs(1));
+                for problems in scene.problems(&[1, 2], false) {
+                    let faults = problems.iter().filter(|problem| problem["kind"] != "paused");
+                    assert_eq!(Vec::from_iter(faults.map(|it| &it["kind"])), ["outdated"], "{problems:#?}");
+                }
+            }
+        }
+        for (node, before) in [1, 2].into_iter().zip(logged) {
+            let log = lab.node(node).log().split_off(before);
+            assert!(log.contains("its config_version is 1, not 2") && !log.contains("firewall"), "{log}");
+        }
+    }
 }
 
 /// The version must identify the build, and not only the release.

@@ -102,12 +102,19 @@ pub struct Peer {
     pub left: Option<Left>,
     /// Why it left before it last joined.
     left_before: Option<Left>,
+    /// The first and the latest report of an older `config_version` since its daemon last started.
+    outdated: Option<(Instant, Instant)>,
 }
 
 impl Peer {
     /// Records why the peer left, unless a reason that is at least as specific is known. Later variants of `Departure`
     /// are more specific. Returns whether the reason was recorded.
     pub fn on_departure(&mut self, reason: Departure, detail: String, now: Instant) -> bool {
+        if reason == Departure::Outdated {
+            // A daemon that keeps running repeats the report. After a gap, the report comes from a new start.
+            let ongoing = self.outdated.filter(|(_, latest)| now - *latest < SETTLING);
+            self.outdated = Some((ongoing.map_or(now, |(first, _)| first), now));
+        }
         let is_new = self.left.as_ref().is_none_or(|left| left.reason < reason);
         if is_new {
             self.left = Some(Left { reason, detail, at: now });
@@ -121,6 +128,7 @@ impl Peer {
         let left = self.left.take();
         if joined {
             (self.joined, self.daemon, self.summary) = (Some((now, ring_seq)), None, None);
+            self.outdated = None;
             self.left_before = left.or(self.left_before.take());
             self.links.values_mut().for_each(LinkRecord::reset_flapping);
         }
@@ -173,6 +181,10 @@ impl Peer {
             add(Finding::new(Kind::Heard, ""));
         } else if sign == Some(LivenessSign::Frozen) {
             add(Finding::new(Kind::Frozen, ""));
+        }
+        // The other members count the packets of that start as evidence for `fresh`, and their summaries take time too.
+        if self.outdated.is_some_and(|(first, _)| view.now - first < 2 * view.fresh) {
+            add(Finding::new(Kind::OutdatedStart, ""));
         }
         if let Some(left) = &self.left {
             // Only `Killed` and `Outdated` keep their detail. The other details contain times and are dropped, so that

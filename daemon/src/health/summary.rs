@@ -92,11 +92,13 @@ pub enum Kind {
     ClientBlocked,
     ClientBehind,
     ClientLimit,
-    // The next three kinds are only evidence, and are never reported as problems.
+    // The next four kinds are only evidence, and are never reported as problems.
     /// Packets from an absent node arrive.
     Heard,
     /// An absent node is running, but has no two-way connectivity.
     Unreachable,
+    /// An absent node has just started with an older `config_version`.
+    OutdatedStart,
     /// Packets arrive from an address that is not in the nodelist.
     Stranger,
     /// A kind that only a later release knows.

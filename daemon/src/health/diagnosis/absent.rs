@@ -70,6 +70,8 @@ impl<'a> Evidence<'a> {
         // node's packets, evidence that its daemon exited (the first four `departures`) takes precedence.
         let has_ended = heard.is_empty() && one_way.is_empty() && departures[..4].iter().any(|kind| self.has(*kind));
         match specific {
+            // Such a daemon exits at its first contact with one member. To the others, that looks like a network fault.
+            _ if self.has(Kind::OutdatedStart) => by(Kind::Outdated, Kind::Outdated),
             Some(kind) => by(kind, kind),
             None if !one_way.is_empty() && not_receiving.iter().all(|node| one_way.binary_search(node).is_ok()) => {
                 by(Kind::OneWay, Kind::OneWay)

@@ -168,10 +168,12 @@ impl Candidacy {
         self.running.filter(|(_, last)| now.since(*last) <= INTEREST + self.slack).map(|(since, _)| now.since(since))
     }
 
-    /// Whether the node has been running for a while without any two-way contact.
+    /// Whether there have been signs of the node for a while without any two-way contact. The time since the latest sign
+    /// does not count, because the node may have exited.
     pub fn is_unreachable(&self, now: Instant) -> bool {
-        let timeout = OUTSIDE_TIMEOUT + self.slack + self.delay;
-        self.running(now) > Some(timeout) && self.contact.is_none_or(|(_, last)| now.since(last) > timeout)
+        let Some((first, latest)) = self.running.filter(|_| self.running(now).is_some()) else { return false };
+        let since = self.contact.map_or(first, |(_, confirmed)| confirmed.max(first));
+        latest.since(since) > OUTSIDE_TIMEOUT + self.slack + self.delay
     }
 
     /// Like `is_unreachable`, but true only once while the node keeps running, so that it is logged once.
@@ -264,6 +266,18 @@ impl Candidacy {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_is_unreachable_only_if_its_signs_outlast_the_timeout() {
+        let at = |ms| Instant(0) + Span::from_millis(ms);
+        for (last_sign_ms, expected) in [(200, false), (2200, true)] {
+            let mut candidacy = Candidacy::default();
+            candidacy.poll_until(at(10_000));
+            (0..=last_sign_ms).step_by(200).for_each(|ms| candidacy.on_sign(at(ms)));
+            assert_eq!(candidacy.is_unreachable(at(2500)), expected);
+            assert!(!candidacy.is_unreachable(at(6000)));
+        }
+    }
 
     #[test]
     fn a_deferral_ends_with_its_reason_or_its_time_and_begins_again_after_a_failed_merge() {
