@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use c_tests::lab::{Config, Engine, Lab};
 use evensong_client::{AsyncElection, Election, ElectionOptions, Error, Leader, OnLoss};
 
 use crate::asynchronous::block_on;
@@ -41,6 +42,28 @@ fn a_leader_that_stops_campaigning_is_replaced_after_its_lease_and_learns_of_it(
     let seen = first.leader().expect("a majority");
     // On a slow host, the successor's lease may have ended too.
     assert!(seen.is_none_or(|leader| (leader.token, leader.is_me) == (successor.token, false)), "{seen:?}");
+}
+
+/// The pause stops the ring for longer than the lease, but is too short for the removal of the node.
+#[test]
+fn a_leader_that_keeps_campaigning_stays_while_the_daemon_of_a_follower_pauses() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(Config::default().token(6000).section("quorum {\n  provider: corosync_votequorum\n}"));
+    let ring = lab.form(&[Engine::Evensong; 3]);
+    let [mut first, _second, _third] =
+        [1, 2, 3].map(|node| Election::join(&on(&lab, node), "e", options()).expect("a daemon"));
+    let before = campaign_until(&mut first, |leader| leader.is_me);
+    lab.node(3).pause();
+    let paused = Instant::now();
+    while paused.elapsed() < LEASE * 3 / 2 {
+        // A campaign succeeds only if the signal has not taken effect yet.
+        let result = first.campaign();
+        assert!(result == Ok(before) || matches!(result, Err(Error::Unavailable(_))), "{result:?}");
+        assert_eq!(first.wait_for_change(), Ok(()));
+    }
+    lab.node(3).resume();
+    assert_eq!(campaign_until(&mut first, |_| true), before);
+    assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring);
 }
 
 #[test]

@@ -22,6 +22,13 @@ impl AsyncElection {
 
     /// As [`Election::campaign`](crate::Election::campaign).
     pub async fn campaign(&mut self) -> Result<Leader> {
+        let leader = self.elect().await;
+        // The wait for the other candidates must not count against this one's lease.
+        self.replica.request_lease(LeaseRequest::Renew);
+        leader
+    }
+
+    async fn elect(&mut self) -> Result<Leader> {
         loop {
             self.replica.request_lease(LeaseRequest::Renew);
             if let Some(leader) = self.leader().await? {

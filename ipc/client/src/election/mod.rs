@@ -40,7 +40,8 @@ use crate::{Daemon, Replica, ReplicaId, Result, Stamp, Status};
 ///
 /// | the leader | its successor is elected |
 /// |---|---|
-/// | resigns or exits, or its daemon crashes | within 0.5 s |
+/// | resigns or exits | within 0.5 s |
+/// | loses its daemon in a crash | within 0.5 s with fast membership, and otherwise as in the next row |
 /// | is cut off, or its host fails | when the ring has removed its node |
 /// | does not campaign, as when its thread hangs | when its [lease](ElectionOptions::lease) ends: 10 s by default |
 /// | is stopped as a process, as by `SIGSTOP` | within its lease and 3 s: 13 s by default |
@@ -94,6 +95,13 @@ impl Election {
     /// [`Error::Unavailable`](crate::Error::Unavailable) and [`Error::UnknownOutcome`](crate::Error::UnknownOutcome)
     /// end when the cluster recovers, so repeat the call after those.
     pub fn campaign(&mut self) -> Result<Leader> {
+        let leader = self.elect();
+        // The wait for the other candidates must not count against this one's lease.
+        self.replica.request_lease(LeaseRequest::Renew);
+        leader
+    }
+
+    fn elect(&mut self) -> Result<Leader> {
         loop {
             self.replica.request_lease(LeaseRequest::Renew);
             if let Some(leader) = self.leader()? {

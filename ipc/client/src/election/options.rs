@@ -9,6 +9,8 @@ const DEFAULT_LEASE: Duration = Duration::from_secs(10);
 const SHORTEST_LEASE: Duration = Duration::from_secs(2);
 /// Longer than the pause in which the replicas leave out a stopped member.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A call ends this long before the lease would, so that the replica's thread gets the renewal in time.
+const RENEWAL_MARGIN: Duration = Duration::from_millis(500);
 /// The longest wait between two campaigns. Each campaign adds a log entry, by which the others notice a stopped leader,
 /// and lets a leader notice that its daemon is frozen.
 pub const CAMPAIGN_PERIOD: Duration = Duration::from_millis(500);
@@ -29,14 +31,14 @@ impl ElectionOptions {
         ElectionOptions { replica: ReplicaOptions::new(on_loss).timeout(DEFAULT_TIMEOUT), lease: DEFAULT_LEASE }
     }
 
-    /// How long a leader may go without a campaign. The default is 10 s, and the minimum 2 s. Use the same lease for
-    /// every candidate, because each also applies its own to a candidate whose process is stopped.
+    /// How long a leader may take from the return of one campaign to the next. The default is 10 s, and the minimum 2 s.
+    /// Use the same lease for every candidate, because each also applies its own to a candidate whose process is stopped.
     pub fn lease(self, lease: Duration) -> ElectionOptions {
         ElectionOptions { lease, ..self }
     }
 
-    /// How long a call waits for each answer of a majority. The default is 2 s. A call also fails when the
-    /// lease ends.
+    /// How long a call waits for each answer of a majority. The default is 2 s. It is limited to 0.5 s less
+    /// than the lease, so that the lease does not end while a campaign waits.
     pub fn timeout(self, timeout: Duration) -> ElectionOptions {
         ElectionOptions { replica: self.replica.timeout(timeout), ..self }
     }
@@ -45,6 +47,7 @@ impl ElectionOptions {
         if self.lease < SHORTEST_LEASE {
             return Err(Error::Invalid("a lease lasts at least 2 s"));
         }
-        Ok(self.replica.lease(self.lease))
+        let timeout = self.replica.timeout.min(self.lease - RENEWAL_MARGIN);
+        Ok(self.replica.lease(self.lease).timeout(timeout))
     }
 }

@@ -209,7 +209,8 @@ impl<S: StateMachine> Shared<S> {
         (Request { update: None, deadline, caller: Caller::Barrier(promise) }, pending)
     }
 
-    /// Leaves a request for the next `exchange`. It does not wake the replica's thread, because a read always follows.
+    /// Leaves a request for the next `exchange`. It does not wake the replica's thread: a renewal can wait for the next
+    /// tick, and a read follows any other request.
     pub fn request_lease(&self, request: LeaseRequest) {
         self.inbox.lock().lease = Some(request);
     }
