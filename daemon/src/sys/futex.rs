@@ -6,10 +6,12 @@
 
 use std::io;
 use std::os::unix::thread::JoinHandleExt;
-use std::sync::atomic::{AtomicIsize, AtomicU32, Ordering::SeqCst};
+use std::sync::atomic::{AtomicIsize, Ordering::SeqCst};
 use std::thread::JoinHandle;
 
 use nix::sys::signal::{sigaction, SaFlags, SigAction, SigHandler, SigSet, Signal};
+
+use super::word::Word;
 
 /// The signal that interrupts a wait. A process ignores this signal by default, so installing an empty handler does not
 /// change what happens when another process sends it.
@@ -37,7 +39,7 @@ impl Timeout {
     }
 
     /// Sleeps if `word` holds `expected`. May return early.
-    pub fn wait(&self, word: &AtomicU32, expected: u32) {
+    pub fn wait(&self, word: Word<'_>, expected: u32) {
         // SAFETY: the kernel only reads the word and `self`, which has the layout of its `timespec`.
         unsafe { libc::syscall(libc::SYS_futex, word.as_ptr(), libc::FUTEX_WAIT, expected, std::ptr::from_ref(self)) };
     }

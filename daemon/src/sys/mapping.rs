@@ -2,17 +2,28 @@
 //!
 //! Access beyond the end of such a file raises SIGBUS, and so does a missing page on a full file system. The signal
 //! handler replaces the whole mapping with private zero pages and marks it as lost; the access then completes.
+//!
+//! Copies in and out of a mapping are not atomic, so no two threads may access one that allows copies:
+//!
+//! | type | access | threads |
+//! |---|---|---|
+//! | [`Mapping`] | copies and atomic words | one at a time |
+//! | [`SharedWords`] | atomic words | any |
+//!
+//! Both dereference to [`Words`]. Neither a reference to that nor a [`Word`] can leave its thread.
 
 use std::fs::File;
 use std::io;
+use std::ops::Deref;
 use std::os::fd::AsRawFd;
 use std::ptr::{null_mut, NonNull};
-use std::sync::atomic::{compiler_fence, AtomicBool, AtomicPtr, AtomicU32, AtomicUsize, Ordering::SeqCst};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::atomic::{compiler_fence, AtomicBool, AtomicPtr, AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use evensong_shm::Body;
 
 use super::sysv::Segment;
+use super::word::Word;
 
 /// The maximum number of mappings at a time. It leaves part of `vm.max_map_count`, by default 65530, to the allocator.
 pub const MAPPINGS_MAX: usize = 30_000;
@@ -40,24 +51,54 @@ pub fn page_size() -> u32 {
     unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u32 }
 }
 
-/// Wakes all processes that wait on a word of a mapping. Has no effect if the word was truncated from its file.
-pub fn futex_wake(word: &AtomicU32) {
-    // SAFETY: FUTEX_WAKE uses the address only as a key.
-    unsafe { libc::syscall(libc::SYS_futex, word.as_ptr(), libc::FUTEX_WAKE, i32::MAX) };
-}
-
-/// A writable shared mapping. Accessors panic on a range outside it.
+/// A writable shared mapping, as atomic words. Accessors panic on a range outside it.
 #[derive(Debug)]
-pub struct Mapping {
+pub struct Words {
     start: NonNull<u8>,
     len: u32,
     entry: &'static Entry,
 }
 
 // SAFETY: the mapping belongs to the process, not to a thread.
-unsafe impl Send for Mapping {}
-// SAFETY: another process changes the memory anyway; it is only copied or accessed atomically.
-unsafe impl Sync for Mapping {}
+unsafe impl Send for Words {}
+
+/// A mapping that also allows copies.
+#[derive(Debug)]
+pub struct Mapping(Words);
+
+/// A mapping that several threads use. It is unmapped when the last clone is dropped.
+#[derive(Clone, Debug)]
+pub struct SharedWords(Arc<AtomicOnly>);
+
+#[derive(Debug)]
+struct AtomicOnly(Words);
+
+// SAFETY: `Words` allows only atomic access, and the `Mapping` that allowed more has been consumed.
+unsafe impl Sync for AtomicOnly {}
+
+impl From<Mapping> for SharedWords {
+    fn from(Mapping(words): Mapping) -> SharedWords {
+        SharedWords(Arc::new(AtomicOnly(words)))
+    }
+}
+
+impl Deref for SharedWords {
+    type Target = Words;
+
+    fn deref(&self) -> &Words {
+        let AtomicOnly(words) = &*self.0;
+        words
+    }
+}
+
+impl Deref for Mapping {
+    type Target = Words;
+
+    #[inline]
+    fn deref(&self) -> &Words {
+        &self.0
+    }
+}
 
 impl Mapping {
     /// Maps the first `len` bytes of a file.
@@ -90,7 +131,7 @@ impl Mapping {
                 return Err(io::Error::other("huge pages are not supported"));
             }
         }
-        Ok(Mapping { start, len, entry: register(start, len) })
+        Ok(Mapping(Words { start, len, entry: register(start, len) }))
     }
 
     /// The number of mappings in this process.
@@ -104,7 +145,7 @@ impl Mapping {
         let total = len.checked_mul(times).filter(|_| Mapping::count() < MAPPINGS_MAX).ok_or(nix::Error::ENOMEM)?;
         // SAFETY: the kernel chooses an unused range.
         let start = mapped(unsafe { libc::mmap(null_mut(), total as usize, libc::PROT_NONE, ANONYMOUS, -1, 0) })?;
-        let mapping = Mapping { start, len: total, entry: register(start, total) };
+        let mapping = Mapping(Words { start, len: total, entry: register(start, total) });
         for copy in 0..times {
             let (at, flags) = (mapping.pointer(copy * len, len).as_ptr().cast(), libc::MAP_SHARED | libc::MAP_FIXED);
             // SAFETY: replaces part of the range that was just reserved.
@@ -117,6 +158,29 @@ impl Mapping {
         Ok(mapping)
     }
 
+    /// A range as the source of a copy.
+    #[inline]
+    pub fn body(&self, at: u32, len: u32) -> Body<'_> {
+        // SAFETY: the range is readable as long as `self` lives, and no other thread can access this mapping meanwhile.
+        unsafe { Body::of_raw(self.pointer(at, len), len) }
+    }
+
+    /// Copies bytes out.
+    #[inline]
+    pub fn read(&self, at: u32, into: &mut [u8]) {
+        self.body(at, into.len() as u32).copy_to(into);
+    }
+
+    /// Copies bytes in.
+    #[inline]
+    pub fn write(&self, at: u32, bytes: Body<'_>) {
+        // SAFETY: both ranges are valid for this length, no slice refers to the destination, and no other thread can
+        // access this mapping.
+        unsafe { std::ptr::copy(bytes.as_ptr(), self.pointer(at, bytes.len()).as_ptr(), bytes.len() as usize) }
+    }
+}
+
+impl Words {
     /// The number of accessible bytes. For a circular mapping, that is twice the length given to `circular`.
     pub fn size(&self) -> u32 {
         self.len
@@ -138,34 +202,14 @@ impl Mapping {
 
     /// The word at an aligned offset.
     #[inline]
-    pub fn word(&self, at: u32) -> &AtomicU32 {
+    pub fn word(&self, at: u32) -> Word<'_> {
         assert!(at.is_multiple_of(4), "unaligned word");
         // SAFETY: aligned, valid with any contents, and mapped as long as `self` lives.
-        unsafe { self.pointer(at, 4).cast().as_ref() }
-    }
-
-    /// A range as the source of a copy.
-    #[inline]
-    pub fn body(&self, at: u32, len: u32) -> Body<'_> {
-        // SAFETY: the range is readable as long as `self` lives.
-        unsafe { Body::of_raw(self.pointer(at, len), len) }
-    }
-
-    /// Copies bytes out.
-    #[inline]
-    pub fn read(&self, at: u32, into: &mut [u8]) {
-        self.body(at, into.len() as u32).copy_to(into);
-    }
-
-    /// Copies bytes in.
-    #[inline]
-    pub fn write(&self, at: u32, bytes: Body<'_>) {
-        // SAFETY: both ranges are valid for this length, and no slice refers to the destination.
-        unsafe { std::ptr::copy(bytes.as_ptr(), self.pointer(at, bytes.len()).as_ptr(), bytes.len() as usize) }
+        Word::new(unsafe { self.pointer(at, 4).cast().as_ref() })
     }
 }
 
-impl Drop for Mapping {
+impl Drop for Words {
     fn drop(&mut self) {
         self.entry.start.store(null_mut(), SeqCst);
         // SAFETY: the range is this value's own, and nothing borrows it any more.
@@ -216,6 +260,34 @@ pub(super) fn recover(address: usize) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// `NotSync::<_>::check` is ambiguous, and so does not compile, for a type that is `Sync`. The same holds for
+    /// `NotSend`.
+    trait NotSync<Choice> {
+        fn check() {}
+    }
+    impl<T> NotSync<()> for T {}
+    impl<T: Sync> NotSync<u8> for T {}
+
+    trait NotSend<Choice> {
+        fn check() {}
+    }
+    impl<T> NotSend<()> for T {}
+    impl<T: Send> NotSend<u8> for T {}
+
+    #[test]
+    fn only_a_mapping_without_copies_is_shared_between_threads() -> io::Result<()> {
+        <Mapping as NotSync<_>>::check();
+        <Words as NotSync<_>>::check();
+        <Word<'_> as NotSync<_>>::check();
+        <Word<'_> as NotSend<_>>::check();
+        let file = tempfile::tempfile()?;
+        file.set_len(4)?;
+        let words = SharedWords::from(Mapping::new(&file, 4)?);
+        std::thread::scope(|scope| _ = scope.spawn(|| words.word(0).store(7, SeqCst)));
+        assert_eq!(words.word(0).load(SeqCst), 7);
+        Ok(())
+    }
 
     #[test]
     fn truncation_loses_only_the_mapping_that_faults() -> io::Result<()> {

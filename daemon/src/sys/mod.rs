@@ -18,3 +18,4 @@ pub mod socket;
 pub mod sysv;
 pub mod wait;
 pub mod watchdog;
+pub mod word;

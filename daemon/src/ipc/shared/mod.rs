@@ -20,7 +20,7 @@ pub use zero_copy::ZeroCopyBuffers;
 use super::connection::Buffer;
 use super::fault::Fault;
 use crate::failures::{self, Operation};
-use crate::sys::mapping::Mapping;
+use crate::sys::mapping::{Mapping, Words};
 use crate::wakeup::ready;
 
 /// Edge-triggered, so that a blocked request does not keep the descriptor ready.
@@ -51,7 +51,7 @@ pub fn is_closed(error: &io::Error) -> bool {
 
 /// Fails if an earlier access to the mapping has faulted.
 #[inline]
-pub fn intact(mapping: &Mapping) -> Result<(), Fault> {
+pub fn intact(mapping: &Words) -> Result<(), Fault> {
     match mapping.is_lost() {
         true => Err(Fault::invalid("its shared memory was truncated, or /dev/shm is full")),
         false => Ok(()),

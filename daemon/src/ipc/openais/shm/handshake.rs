@@ -5,7 +5,7 @@
 
 use std::io;
 use std::os::fd::AsRawFd;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use evensong_proto::{Service, Status};
 use nix::errno::Errno;
@@ -13,7 +13,7 @@ use nix::fcntl::{fallocate, FallocateFlags};
 
 use super::connection::{Resources, SharedMemory};
 use super::objects::{claim_segment, Registry};
-use super::ring::{Region, RingBuffer};
+use super::ring::{Indexes, Region, RingBuffer};
 use super::semaphores::{Posix, Semaphores};
 use crate::ipc::listener::{Answer, Gate, Peer, Refusal};
 use crate::ipc::openais::codec::shm::{Files, PREFIXES};
@@ -21,7 +21,7 @@ use crate::ipc::openais::codec::{setup, Headers, Library};
 use crate::ipc::openais::handshake::failure;
 use crate::ipc::openais::handshake::{refusal, supported_service};
 use crate::ipc::shared::{send, ClientFile};
-use crate::sys::mapping::Mapping;
+use crate::sys::mapping::{Mapping, SharedWords};
 
 /// Size of each of the three buffers in the segment of openais; the read and write index of the event ring buffer
 /// follow them.
@@ -37,13 +37,13 @@ pub fn accept_segment(
 ) -> Result<Answer, Refusal> {
     // The segment is claimed first, because only a segment records its creator's process id. A match with the peer
     // shows that both keys refer to the daemon's IPC namespace. Without a match, the semaphore set is left untouched.
-    let memory = Arc::new(claim_segment(segment, 3 * BUFFER + 8, &peer.credentials).map_err(unusable(peer))?);
+    let memory = Rc::new(claim_segment(segment, 3 * BUFFER + 8, &peer.credentials).map_err(unusable(peer))?);
     let set = registry.claim(semaphores, &peer.credentials).map_err(unusable(peer))?;
     let region = |index, len| Region { memory: memory.clone(), at: index * BUFFER, len };
     let resources = Resources {
         request: region(0, BUFFER),
         response: region(1, BUFFER),
-        ring: RingBuffer::new(region(2, BUFFER), region(3, 8)),
+        ring: RingBuffer::new(region(2, BUFFER), Indexes::Segment(region(3, 8))),
         semaphores: Semaphores::SystemV(set.set),
         _set: Some(set),
     };
@@ -54,8 +54,8 @@ pub fn accept_segment(
 pub fn accept_files(peer: &Peer, gate: &Gate<'_>, registry: &Registry, setup: Files<'_>) -> Result<Answer, Refusal> {
     let [control, request, response, events] =
         std::array::from_fn(|at| map(setup.files[at], PREFIXES[at], peer.credentials.uid()).map_err(unusable(peer)));
-    let control = control?;
-    let (wide, semaphores, _set) = match Posix::detect(&control.memory) {
+    let control = SharedWords::from(control?);
+    let (wide, semaphores, _set) = match Posix::detect(&control) {
         Some(posix) => (Ok(posix.is_wide()), Semaphores::Posix(posix), None),
         None => {
             let set = registry.claim(setup.semaphores, &peer.credentials).map_err(|error| {
@@ -67,9 +67,10 @@ pub fn accept_files(peer: &Peer, gate: &Gate<'_>, registry: &Registry, setup: Fi
     let wide = wide.map_err(|error| {
         refusal(peer, Status::Library, format!("cannot read its word size from /proc: {error}; link it dynamically"))
     })?;
-    let ring = RingBuffer::new(events?, control);
+    let whole = |memory: Mapping| Region { at: 0, len: memory.size(), memory: Rc::new(memory) };
+    let ring = RingBuffer::new(whole(events?), Indexes::Control(control));
     let library = Library::Corosync { wide, event_max: ring.capacity() as usize };
-    let resources = Resources { request: request?, response: response?, ring, semaphores, _set };
+    let resources = Resources { request: whole(request?), response: whole(response?), ring, semaphores, _set };
     let service = supported_service(peer, Headers::Wide, setup.service)
         .map_err(|refusal| Refusal { status: Status::NotExist, ..refusal })?;
     accept(peer, gate, service, library, resources)
@@ -97,11 +98,11 @@ fn unusable(peer: &Peer) -> impl Fn(io::Error) -> Refusal + '_ {
     }
 }
 
-fn map((path, len): (&[u8], u32), prefix: &str, uid: u32) -> io::Result<Region> {
+fn map((path, len): (&[u8], u32), prefix: &str, uid: u32) -> io::Result<Mapping> {
     let ClientFile(file) = ClientFile::claim(path, prefix, uid, len.into())?;
     // Early libraries create sparse files, which would fault later on a full file system.
     match fallocate(file.as_raw_fd(), FallocateFlags::empty(), 0, len as libc::off_t) {
-        Ok(()) | Err(Errno::EOPNOTSUPP) => Ok(Region { memory: Arc::new(Mapping::new(&file, len)?), at: 0, len }),
+        Ok(()) | Err(Errno::EOPNOTSUPP) => Mapping::new(&file, len),
         Err(error) => Err(error.into()),
     }
 }

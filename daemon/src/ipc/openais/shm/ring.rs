@@ -1,14 +1,14 @@
 //! The event ring buffer of an openais 0.80.6 or corosync 1 client. Events follow each other and wrap around its end;
 //! the client publishes how far it has read.
 
+use std::rc::Rc;
 use std::sync::atomic::Ordering::SeqCst;
-use std::sync::Arc;
 
 use evensong_shm::Body;
 
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::intact;
-use crate::sys::mapping::Mapping;
+use crate::sys::mapping::{Mapping, SharedWords, Words};
 
 /// Event sizes are rounded up to a multiple of this. A client advances its read index by an event's size. Clients of
 /// corosync 1.3.1 and later round that size up themselves and older ones do not, so a size that is already rounded
@@ -18,17 +18,35 @@ const ALIGN: u32 = 8;
 /// A part of a mapping.
 #[derive(Debug)]
 pub struct Region {
-    pub memory: Arc<Mapping>,
+    pub memory: Rc<Mapping>,
     pub at: u32,
     pub len: u32,
+}
+
+/// The place of two shared words: the read index, and after it the write index.
+#[derive(Debug)]
+pub enum Indexes {
+    /// In the segment of openais.
+    Segment(Region),
+    /// At the start of the control file of corosync 1.
+    Control(SharedWords),
+}
+
+impl Indexes {
+    /// Their mapping, and their offset in it.
+    fn place(&self) -> (&Words, u32) {
+        match self {
+            Indexes::Segment(region) => (&region.memory, region.at),
+            Indexes::Control(words) => (words, 0),
+        }
+    }
 }
 
 /// The writing side of the ring buffer. Positions count bytes since the connection began.
 #[derive(Debug)]
 pub struct RingBuffer {
     data: Region,
-    /// The two shared words: the read index at offset 0, and the write index at offset 4.
-    indexes: Region,
+    indexes: Indexes,
     read: u64,
     published: u64,
     /// The position at which the last event ends.
@@ -40,7 +58,7 @@ pub struct RingBuffer {
 }
 
 impl RingBuffer {
-    pub fn new(data: Region, indexes: Region) -> RingBuffer {
+    pub fn new(data: Region, indexes: Indexes) -> RingBuffer {
         RingBuffer { data, indexes, read: 0, published: 0, end: 0, filled: 0, unpublished: 0 }
     }
 
@@ -57,8 +75,9 @@ impl RingBuffer {
 
     /// Bytes that the client has yet to read.
     pub fn unread(&mut self) -> Result<u32, Fault> {
-        let (index, len) = (self.indexes.memory.word(self.indexes.at).load(SeqCst), self.data.len);
-        intact(&self.indexes.memory)?;
+        let (words, at) = self.indexes.place();
+        let (index, len) = (words.word(at).load(SeqCst), self.data.len);
+        intact(words)?;
         let read = (index < len).then(|| self.read + u64::from((index + len - self.index(self.read)) % len));
         self.read = read
             .filter(|read| *read <= self.published)
@@ -96,7 +115,8 @@ impl RingBuffer {
     /// Advances the write index past all events, which must be complete. Returns the number of new ones.
     pub fn publish(&mut self) -> u32 {
         self.published = self.end;
-        self.indexes.memory.word(self.indexes.at + 4).store(self.index(self.end), SeqCst);
+        let (words, at) = self.indexes.place();
+        words.word(at + 4).store(self.index(self.end), SeqCst);
         std::mem::take(&mut self.unpublished)
     }
 
@@ -115,12 +135,12 @@ mod tests {
 
     const LEN: u32 = 200;
 
-    fn ring() -> (RingBuffer, Arc<Mapping>) {
+    fn ring() -> (RingBuffer, Rc<Mapping>) {
         let file = tempfile::tempfile().expect("a temporary file");
         file.set_len(4096).expect("space");
-        let memory = Arc::new(Mapping::new(&file, LEN + 8).expect("a mapping"));
+        let memory = Rc::new(Mapping::new(&file, LEN + 8).expect("a mapping"));
         let region = |at, len| Region { memory: memory.clone(), at, len };
-        (RingBuffer::new(region(8, LEN), region(0, 8)), memory)
+        (RingBuffer::new(region(8, LEN), Indexes::Segment(region(0, 8))), memory)
     }
 
     proptest! {

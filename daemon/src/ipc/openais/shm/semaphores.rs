@@ -1,14 +1,13 @@
 //! The semaphores that count the requests, responses and events of an openais 0.80.6 or corosync 1 connection.
 
 use std::sync::atomic::Ordering::SeqCst;
-use std::sync::Arc;
 
 use nix::errno::Errno;
 
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::{intact, Semaphore};
 use crate::sys::futex::Timeout;
-use crate::sys::mapping::Mapping;
+use crate::sys::mapping::SharedWords;
 use crate::sys::sysv::SemaphoreSet;
 
 /// Offset of the flow-control state in a control file that has a wake semaphore.
@@ -25,7 +24,7 @@ pub enum Role {
 /// POSIX semaphores in the control file.
 #[derive(Clone, Debug)]
 pub struct Posix {
-    control: Arc<Mapping>,
+    control: SharedWords,
     /// Indexed by [`Role`].
     roles: [Semaphore; 3],
     /// From corosync 1.2.7, the client also posts this semaphore after each request and on most dispatch calls. Those
@@ -35,7 +34,7 @@ pub struct Posix {
 
 impl Posix {
     /// Recognizes the client's release and word size by the offsets at which it has initialized semaphores.
-    pub fn detect(control: &Arc<Mapping>) -> Option<Posix> {
+    pub fn detect(control: &SharedWords) -> Option<Posix> {
         // Each layout: whether the client has 64 bits, the offsets of the three semaphores in the order of `Role`, and
         // the offset of the wake semaphore.
         let layouts = [
