@@ -65,6 +65,8 @@ pub use error::{Error, Result};
 pub use event::{Event, Member, Membership, Message, Quorum, Ring, RingId};
 pub use group::Group;
 pub use map::{Change, Map, Value};
+#[doc(hidden)]
+pub use replica::embedding;
 pub use replica::{
     Loss, OnLoss, Pending, Replica, ReplicaId, ReplicaOptions, Stamp, State, StateMachine, Status, Update, Version,
     Wait,

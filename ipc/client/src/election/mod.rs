@@ -136,4 +136,10 @@ impl Election {
     pub fn status(&self) -> Status {
         self.replica.status()
     }
+
+    /// As [`Replica::control`].
+    #[doc(hidden)]
+    pub fn control(&self) -> crate::embedding::Control {
+        self.replica.control()
+    }
 }

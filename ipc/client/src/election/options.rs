@@ -43,6 +43,12 @@ impl ElectionOptions {
         ElectionOptions { replica: self.replica.timeout(timeout), ..self }
     }
 
+    /// As [`ReplicaOptions::embedded`].
+    #[doc(hidden)]
+    pub fn embedded(self, observer: crate::embedding::Observer) -> ElectionOptions {
+        ElectionOptions { replica: self.replica.embedded(observer), ..self }
+    }
+
     pub(crate) fn into_replica_options(self) -> Result<ReplicaOptions> {
         if self.lease < SHORTEST_LEASE {
             return Err(Error::Invalid("a lease lasts at least 2 s"));

@@ -5,6 +5,7 @@
 //! recognized, and `nodes` how the cluster's nodes can change.
 
 mod current;
+pub mod embedding;
 mod forming;
 mod guarantee;
 mod image;
@@ -222,7 +223,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Waits until this replica is current and accepts updates. After `timeout`, returns what prevents that.
     pub fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
-        self.shared.wait(timeout, |inbox| inbox.readiness()).unwrap_or_else(|| Err(self.shared.obstacle()))
+        self.shared.wait_until_ready(timeout)
     }
 
     /// Applies an update on all replicas, and returns its output on this replica. Waits during a change of membership.
@@ -244,7 +245,7 @@ impl<S: StateMachine> Replica<S> {
             let (request, pending) = self.shared.prepare_barrier(self.timeout);
             self.push(request)?;
             let restores = pending.wait()?;
-            if let Some(state) = self.lock()?.state_after(restores)? {
+            if let Some(state) = self.lock(self.timeout)?.state_after(restores)? {
                 return Ok(read(state));
             }
         }
@@ -265,15 +266,15 @@ impl<S: StateMachine> Replica<S> {
     /// version, so the call returns [`Error::Stopped`]. If the state is locked for the whole timeout, the error names
     /// [`Wait::State`].
     pub fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
-        self.lock()?.intact().map(|(state, version)| read(state, version))
+        self.read_within(self.timeout, read)
     }
 
     pub(crate) fn request_lease(&self, request: LeaseRequest) {
         self.shared.request_lease(request);
     }
 
-    fn lock(&self) -> Result<Guard<'_, Current<S>>> {
-        let current = self.shared.current.lock_within(self.timeout);
+    fn lock(&self, timeout: Duration) -> Result<Guard<'_, Current<S>>> {
+        let current = self.shared.current.lock_within(timeout);
         current.ok_or_else(|| self.shared.public(Error::Unavailable(Wait::State)))
     }
 
@@ -288,7 +289,9 @@ impl<S: StateMachine> Drop for Replica<S> {
         self.shared.close(Error::Stopped("it was dropped"));
         // Wait for the replica's thread, unless this is that thread. The join fails only after a panic. The panic hook
         // has printed that, and every pending call has got an error when its promise was dropped.
-        let other = self.thread.take().filter(|thread| thread.thread().id() != std::thread::current().id());
+        // The C library never drops on that thread. It avoids `current`, whose record valgrind reports as a leak.
+        let is_other = |thread: &JoinHandle<()>| thread.thread().id() != std::thread::current().id();
+        let other = self.thread.take().filter(|thread| self.shared.is_embedded() || is_other(thread));
         let _ = other.map(JoinHandle::join);
     }
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::embedding::Observer;
 use super::Version;
 
 /// How long a call waits by default: longer than the ring takes to remove a silent node with default settings.
@@ -79,6 +80,8 @@ pub struct ReplicaOptions {
     pub(super) lease: Option<Duration>,
     /// Whether errors report what the replica waits for. False for the deprecated `Replica::join`.
     pub(super) has_details: bool,
+    /// Set only by the C library.
+    pub(super) observer: Option<Observer>,
 }
 
 impl ReplicaOptions {
@@ -94,6 +97,7 @@ impl ReplicaOptions {
             timeout: DEFAULT_TIMEOUT,
             lease: None,
             has_details: true,
+            observer: None,
         }
     }
 

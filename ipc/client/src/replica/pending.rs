@@ -31,7 +31,15 @@ pub struct Pending<T> {
 
 /// The sending half of a [`Pending`], which the replica's thread holds. Dropping it without a result reports an unknown
 /// outcome.
-pub struct Promise<T>(Option<Arc<Slot<T>>>);
+pub struct Promise<T>(Option<Recipient<T>>);
+
+enum Recipient<T> {
+    Slot(Arc<Slot<T>>),
+    Callback(Callback<T>),
+}
+
+/// Takes a result on the replica's thread, in place of a [`Pending`].
+pub type Callback<T> = Box<dyn FnOnce(Result<T>) + Send>;
 
 struct Slot<T> {
     content: Mutex<(Option<Result<T>>, Option<Waker>)>,
@@ -41,12 +49,20 @@ struct Slot<T> {
 pub fn pair<T>(deadline: Option<Instant>, overdue: Error) -> (Promise<T>, Pending<T>) {
     let slot = Arc::new(Slot { content: Mutex::new((None, None)), filled: Condvar::new() });
     let limit = deadline.and_then(|deadline| deadline.checked_add(GRACE));
-    (Promise(Some(Arc::clone(&slot))), Pending { slot, limit, overdue })
+    (Promise(Some(Recipient::Slot(Arc::clone(&slot)))), Pending { slot, limit, overdue })
 }
 
 impl<T> Promise<T> {
+    pub fn calling(callback: Callback<T>) -> Promise<T> {
+        Promise(Some(Recipient::Callback(callback)))
+    }
+
     pub fn complete(&mut self, result: Result<T>) {
-        let Some(slot) = self.0.take() else { return };
+        let slot = match self.0.take() {
+            Some(Recipient::Slot(slot)) => slot,
+            Some(Recipient::Callback(callback)) => return callback(result),
+            None => return,
+        };
         let (_, waker) = std::mem::replace(&mut *slot.content.lock(), (Some(result), None));
         slot.filled.notify_one();
         waker.into_iter().for_each(Waker::wake);

@@ -12,6 +12,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Condvar, Mutex};
 
 use super::current::Current;
+use super::embedding::{Notice, Observer};
 use super::lease::LeaseRequest;
 use super::lock::Lock;
 use super::pending::{self, Pending, Promise};
@@ -73,6 +74,8 @@ pub struct Inbox<O> {
     is_closed: bool,
     /// Whether the replica's thread is asleep, and so needs a wake-up for the next request.
     is_asleep: bool,
+    /// Whether `Shared::offer` has refused a call since the last one has ended.
+    was_full: bool,
 }
 
 impl<O> Inbox<O> {
@@ -82,12 +85,19 @@ impl<O> Inbox<O> {
         if self.is_closed {
             return Some(self.readiness.clone());
         }
-        let request =
-            request.take_if(|_| self.pending.calls < PENDING_MAX && self.pending.bytes < PENDING_BYTES_MAX)?;
+        let request = request.take_if(|_| self.has_space())?;
+        self.queue(request);
+        Some(Ok(()))
+    }
+
+    fn has_space(&self) -> bool {
+        self.pending.calls < PENDING_MAX && self.pending.bytes < PENDING_BYTES_MAX
+    }
+
+    fn queue(&mut self, request: Request<O>) {
         self.pending.calls += 1;
         self.pending.bytes += request.update.as_ref().map_or(0, Vec::len);
         self.requests.push(request);
-        Some(Ok(()))
     }
 
     /// Returns `Ok` if the replica is ready, its error if it has stopped, and otherwise `None`.
@@ -147,10 +157,16 @@ pub struct Shared<S: StateMachine> {
     /// Wakes the replica's thread.
     wakeup: EventFd,
     has_details: bool,
+    observer: Option<Observer>,
 }
 
 impl<S: StateMachine> Shared<S> {
-    pub fn new<T>(protocol: &Protocol<T>, state: S, has_details: bool) -> Result<Shared<S>> {
+    pub fn new<T>(
+        protocol: &Protocol<T>,
+        state: S,
+        has_details: bool,
+        observer: Option<Observer>,
+    ) -> Result<Shared<S>> {
         let wakeup = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
         let status = Status {
             id: protocol.id(),
@@ -173,6 +189,7 @@ impl<S: StateMachine> Shared<S> {
             exchanged_at: Instant::now(),
             is_closed: false,
             is_asleep: false,
+            was_full: false,
         };
         Ok(Shared {
             current: Lock::new(protocol.adopt(state)),
@@ -182,7 +199,13 @@ impl<S: StateMachine> Shared<S> {
             tasks: tokio::sync::Notify::new(),
             wakeup: wakeup.map_err(|error| Error::Refused(format!("cannot create an eventfd: {error}")))?,
             has_details,
+            observer,
         })
+    }
+
+    /// Whether the replica belongs to the C library (see `embedding`).
+    pub fn is_embedded(&self) -> bool {
+        self.observer.is_some()
     }
 
     /// Removes the details from an error if the replica comes from the deprecated `Replica::join`.
@@ -195,18 +218,35 @@ impl<S: StateMachine> Shared<S> {
     }
 
     pub fn prepare_update(&self, update: &[u8], timeout: Duration) -> Result<Prepared<S::Output, S::Output>> {
-        if update.len() > MAX_UPDATE_SIZE {
-            return Err(Error::TooBig { len: update.len(), max: MAX_UPDATE_SIZE });
-        }
+        let update = Some(copy_update(update)?);
         let deadline = Instant::now().checked_add(timeout);
         let (promise, pending) = pending::pair(deadline, Error::UnknownOutcome);
-        Ok((Request { update: Some(update.to_vec()), deadline, caller: Caller::Update(promise) }, pending))
+        Ok((Request { update, deadline, caller: Caller::Update(promise) }, pending))
     }
 
     pub fn prepare_barrier(&self, timeout: Duration) -> Prepared<S::Output, u64> {
         let deadline = Instant::now().checked_add(timeout);
         let (promise, pending) = pending::pair(deadline, self.public(Error::Unavailable(Wait::State)));
         (Request { update: None, deadline, caller: Caller::Barrier(promise) }, pending)
+    }
+
+    /// Queues an update or a barrier without waiting, or returns [`Error::Full`]. `caller` runs only if the call is
+    /// queued, because dropping its promise would report an outcome.
+    pub fn offer(
+        &self,
+        update: Option<&[u8]>,
+        timeout: Duration,
+        caller: impl FnOnce() -> Caller<S::Output>,
+    ) -> Result<()> {
+        let (update, deadline) = (update.map(copy_update).transpose()?, Instant::now().checked_add(timeout));
+        let queued = self.attempt(|inbox| {
+            if inbox.is_closed {
+                return Some(inbox.readiness.clone());
+            }
+            inbox.was_full |= !inbox.has_space();
+            inbox.has_space().then(|| inbox.queue(Request { update, deadline, caller: caller() })).map(Ok)
+        });
+        queued.unwrap_or(Err(Error::Full))
     }
 
     /// Leaves a request for the next `exchange`. It does not wake the replica's thread: a renewal can wait for the next
@@ -241,6 +281,10 @@ impl<S: StateMachine> Shared<S> {
         })
     }
 
+    pub fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
+        self.wait(timeout, |inbox| inbox.readiness()).unwrap_or_else(|| Err(self.obstacle()))
+    }
+
     pub fn status(&self) -> Status {
         let inbox = self.inbox.lock();
         let waiting = if inbox.is_held_up() { Some(Wait::State) } else { inbox.status.waiting.clone() };
@@ -269,7 +313,9 @@ impl<S: StateMachine> Shared<S> {
             inbox.status.waiting = None;
             inbox.status.retrying = None;
         }
+        drop(inbox);
         self.notify();
+        self.report(Notice::Stopped);
         self.wake();
     }
 
@@ -295,9 +341,13 @@ impl<S: StateMachine> Shared<S> {
         }
         inbox.readiness = readiness;
         let has_changed = inbox.update_status(protocol, progress, now);
+        let has_freed_space = finished.calls > 0 && std::mem::take(&mut inbox.was_full);
         drop(inbox);
         if has_changed || finished.calls > 0 {
             self.notify();
+        }
+        if has_changed || has_freed_space {
+            self.report(Notice::Changed);
         }
         Ok(())
     }
@@ -327,8 +377,19 @@ impl<S: StateMachine> Shared<S> {
         self.tasks.notify_waiters();
     }
 
+    fn report(&self, notice: Notice) {
+        self.observer.iter().for_each(|observer| observer(notice));
+    }
+
     fn wake(&self) {
         // Whatever makes the write fail, the replica's thread wakes by itself within a tick, and checks the inbox.
         let _ = self.wakeup.write(1);
     }
+}
+
+fn copy_update(update: &[u8]) -> Result<Vec<u8>> {
+    if update.len() > MAX_UPDATE_SIZE {
+        return Err(Error::TooBig { len: update.len(), max: MAX_UPDATE_SIZE });
+    }
+    Ok(update.to_vec())
 }

@@ -14,7 +14,7 @@ use super::protocol::{Outcome, Protocol};
 use super::queue::Call;
 use super::shared::{Caller, Load, Progress, Shared};
 use super::surroundings::Surroundings;
-use super::{ReplicaOptions, StateMachine};
+use super::{embedding, ReplicaOptions, StateMachine};
 use crate::{Error, Event, Group, Result};
 
 /// The maximum number of events, and of message bytes, that the thread receives before it acknowledges and applies
@@ -45,15 +45,16 @@ impl<S: StateMachine> Worker<S> {
         mut surroundings: Surroundings,
         group: Group,
         initial: S,
-        options: ReplicaOptions,
+        mut options: ReplicaOptions,
     ) -> Result<(Arc<Shared<S>>, JoinHandle<()>)> {
         // A clock before 1970 or after 2554 counts as 0. A new history still exceeds all that the members remember.
         let clock = SystemTime::UNIX_EPOCH.elapsed().ok().and_then(|time| time.as_nanos().try_into().ok());
         let (seed, has_details) = (RandomState::new().hash_one(group.member()), options.has_details);
+        let observer = options.observer.take();
         let mut protocol = Protocol::new(group.member(), seed, clock.unwrap_or(0), options);
         protocol.set_quorate(surroundings.is_quorate()?);
         protocol.set_nodes(0, &surroundings.size().listed);
-        let shared = Arc::new(Shared::new(&protocol, initial, has_details)?);
+        let shared = Arc::new(Shared::new(&protocol, initial, has_details, observer)?);
         let worker = Worker {
             shared: Arc::clone(&shared),
             protocol,
@@ -64,7 +65,10 @@ impl<S: StateMachine> Worker<S> {
             state_changes: 0,
             ticked: Instant::now(),
         };
-        let thread = std::thread::Builder::new().name("replica".to_owned()).spawn(move || worker.run());
+        let thread = match shared.is_embedded() {
+            true => embedding::spawn("replica", move || worker.run()),
+            false => std::thread::Builder::new().name("replica".to_owned()).spawn(move || worker.run()),
+        };
         Ok((shared, thread.map_err(|error| Error::Refused(format!("cannot start a thread: {error}")))?))
     }
 

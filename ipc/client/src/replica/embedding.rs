@@ -1,0 +1,114 @@
+//! What the C library (`ffi/replica`) needs beyond the public interface: calls that never wait, a notice of each
+//! change, and threads that suit a C program. **None of this is stable.**
+
+use std::io;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use nix::sys::signal::{SigSet, SigmaskHow};
+
+use super::pending::Promise;
+use super::shared::{Caller, Shared};
+use super::{Replica, ReplicaOptions, StateMachine, Status, Version};
+use crate::{Error, Result};
+
+/// The stack that C code expects: the usual default of a POSIX thread, and four times that of a Rust thread.
+const STACK_BYTES: usize = 8 << 20;
+
+/// What an [`Observer`] learns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// The state or the status has changed, or a call that [`Error::Full`] has refused may fit now.
+    Changed,
+    /// The replica has stopped. This can be reported repeatedly, and before the last calls have their results.
+    Stopped,
+}
+
+/// Called on the replica's thread, or on the thread that stops the replica. It must not block.
+pub type Observer = Box<dyn Fn(Notice) + Send + Sync>;
+
+/// Access to a replica of any state, which also works while another thread is in a call of its `Election`.
+pub struct Control(Arc<dyn Controlled>);
+
+trait Controlled: Send + Sync {
+    fn status(&self) -> Status;
+    fn wait_until_ready(&self, timeout: Duration) -> Result<()>;
+    fn close(&self, error: Error);
+}
+
+impl<S: StateMachine> Controlled for Shared<S> {
+    fn status(&self) -> Status {
+        Shared::status(self)
+    }
+
+    fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
+        Shared::wait_until_ready(self, timeout)
+    }
+
+    fn close(&self, error: Error) {
+        Shared::close(self, error);
+    }
+}
+
+impl Control {
+    /// As [`Replica::status`].
+    pub fn status(&self) -> Status {
+        self.0.status()
+    }
+
+    /// As [`Replica::wait_until_ready`].
+    pub fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
+        self.0.wait_until_ready(timeout)
+    }
+
+    /// Stops the replica, so that its calls fail with `error`. It does not wait for the replica's thread.
+    pub fn stop(&self, error: Error) {
+        self.0.close(error);
+    }
+}
+
+#[doc(hidden)]
+impl ReplicaOptions {
+    /// Makes the replica report to `observer`, and start its thread with [`spawn`]. Such a replica must not be
+    /// dropped on its own thread.
+    pub fn embedded(self, observer: Observer) -> ReplicaOptions {
+        ReplicaOptions { observer: Some(observer), ..self }
+    }
+}
+
+#[doc(hidden)]
+impl<S: StateMachine> Replica<S> {
+    /// A [`Control`] of this replica.
+    pub fn control(&self) -> Control {
+        Control(Arc::clone(&self.shared) as Arc<dyn Controlled>)
+    }
+
+    /// Starts an update, or returns [`Error::Full`] where [`Replica::submit`] would block. After a success, and only
+    /// then, the replica's thread calls `then` once.
+    pub fn submit_then(&self, update: &[u8], then: impl FnOnce(Result<S::Output>) + Send + 'static) -> Result<()> {
+        let then = Box::new(then);
+        self.shared.offer(Some(update), self.timeout, || Caller::Update(Promise::calling(then)))
+    }
+
+    /// As [`Replica::submit_then`], for a consistent read. While `then` runs with `Ok`, the state is locked, and
+    /// includes every update that had succeeded before this call.
+    pub fn barrier_then(&self, then: impl FnOnce(Result<()>) + Send + 'static) -> Result<()> {
+        let then = Box::new(|passed: Result<u64>| then(passed.map(drop)));
+        self.shared.offer(None, self.timeout, || Caller::Barrier(Promise::calling(then)))
+    }
+
+    /// [`Replica::read_with_version`] with a timeout of its own.
+    pub fn read_within<R>(&self, timeout: Duration, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
+        self.lock(timeout)?.intact().map(|(state, version)| read(state, version))
+    }
+}
+
+/// Starts a thread that blocks all signals from its first instruction on, so that the program's threads get them.
+pub fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
+    let previous = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
+    let thread = std::thread::Builder::new().name(name.to_owned()).stack_size(STACK_BYTES).spawn(run);
+    // The call fails only for an invalid operation, and the same operation has succeeded above.
+    let _ = previous.thread_set_mask();
+    thread
+}
