@@ -207,7 +207,7 @@ fn each_library_exports_the_symbols_of_every_upstream_release() {
         let columns: Vec<&str> = row.split('\t').collect();
         upstream.entry(columns[0]).or_default().push((columns[1], columns[2]));
     }
-    for library in libraries() {
+    for library in libraries().iter().filter(|library| !library.soname.starts_with("libevensong_")) {
         let exported = read(&stage::lib().join(&library.full_name)).exported;
         let wanted = upstream
             .get(library.soname.as_str())

@@ -49,6 +49,10 @@ pub fn read(root: &Path) -> Result<Families, String> {
         let [_, _, _, soname, _, _, directory, ..] = &columns[..] else {
             return Err(format!("libraries.tsv: seven columns expected: {}", columns.join(" ")));
         };
+        // Evensong's own libraries have no upstream to be compared with.
+        if soname.starts_with("libevensong_") {
+            continue;
+        }
         let stem = soname.split(".so.").next().unwrap_or(soname);
         let path = root.join(directory).join(format!("{stem}.versions"));
         let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;

@@ -1,6 +1,6 @@
 //! Generates the C headers in `include` from the libraries' Rust sources, with cbindgen. The current headers go to
-//! `corosync` and `openais`. Those of each older upstream ABI go to their own directory under `legacy`. The `manual`
-//! module then derives the section 3 manual pages from the current headers.
+//! `corosync`, `evensong` and `openais`. Those of each older upstream ABI go to their own directory under `legacy`. The
+//! `manual` module then derives the section 3 manual pages from the current headers.
 //!
 //! Without arguments, the tool writes the files. With `--check`, it writes nothing and fails if a committed file is out
 //! of date; a test makes the same check.
@@ -122,6 +122,11 @@ const HEADERS: &[Header] = &[
         ],
     ),
     header("corosync/votequorum.h", "ffi/votequorum/so8/cbindgen.toml", VOTEQUORUM8),
+    header(
+        "evensong/replica.h",
+        "ffi/replica/so1/cbindgen.toml",
+        &["ffi/replica/so1/src/types.rs", "ffi/replica/so1/src/lib.rs"],
+    ),
     header(
         "legacy/corosync-1.4/corosync/corotypes.h",
         "ffi/types/cbindgen-corotypes-1.4.toml",

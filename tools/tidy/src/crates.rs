@@ -17,6 +17,7 @@ fn may_depend(from: &str, to: &str) -> Option<bool> {
         "ipc/client" => matches!(to, "ipc/connection" | "ipc/proto" | "tools/lab"),
         "daemon" => matches!(to, "core" | "ipc/notify" | "ipc/proto" | "ipc/shm"),
         "c-tests" => true,
+        "ffi/replica/so1" => to.starts_with("ffi/") || matches!(to, "ipc/client" | "ipc/proto"),
         _ if from.starts_with("ffi/") => to.starts_with("ffi/") || matches!(to, "ipc/connection" | "ipc/proto"),
         _ if from.starts_with("cmd/") => match to {
             "ipc/client" | "ipc/connection" | "ipc/notify" | "ipc/proto" | "ffi/types" | "cmd/command" => true,

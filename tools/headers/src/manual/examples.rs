@@ -1,10 +1,12 @@
 //! The parts of the manual pages that do not come from the headers: example programs and introductions.
 
 /// Programs in `examples/`, and the pages that show each.
-const EXAMPLES: [(&str, &[&str]); 6] = [
+const EXAMPLES: [(&str, &[&str]); 8] = [
     ("hello.c", &["cpg_overview", "cpg_initialize", "cpg_join", "cpg_mcast_joined", "cpg_dispatch", "cpg_finalize"]),
     ("evs.c", &["evs_overview"]),
     ("supervised.c", &["sam_overview"]),
+    ("table.c", &["evensong_replica_overview"]),
+    ("leader.c", &["evensong_election_initialize"]),
     ("chat.c", &["cpg_fd_get"]),
     (
         "quorum.c",
@@ -26,6 +28,7 @@ pub fn file(page: &str) -> Option<&'static str> {
 pub fn introduction(page: &str) -> Option<&'static str> {
     match page {
         "cpg_overview" => Some(include_str!("cpg_overview.md")),
+        "evensong_replica_overview" => Some(include_str!("evensong_replica_overview.md")),
         "evs_overview" => Some(include_str!("evs_overview.md")),
         "sam_overview" => Some(include_str!("sam_overview.md")),
         _ => None,

@@ -30,6 +30,8 @@ const CLIENT: &str = "`CS_OK` on success, otherwise an error code that cs_strerr
 const SAM: &str = "`CS_OK` on success, otherwise an error code that cs_strerror(3) names. Throughout this library, \
     a required pointer that is NULL gives `CS_ERR_INVALID_PARAM`, and an unreachable supervisor or daemon \
     `CS_ERR_LIBRARY`.";
+const REPLICA: &str = "`CS_OK` on success, otherwise an error code, whose cause evensong_replica_last_error(3) \
+    describes. evensong_replica_overview(3) lists the codes that all functions share.";
 const SAF: &str = "`SA_AIS_OK` on success. Throughout this library, an invalid handle gives `SA_AIS_ERR_BAD_HANDLE`, \
     an invalid pointer, length or value `SA_AIS_ERR_INVALID_PARAM`, and an unreachable daemon `SA_AIS_ERR_LIBRARY`. \
     After `SA_AIS_ERR_TRY_AGAIN`, repeat the call.";
@@ -46,6 +48,7 @@ pub const LIBRARIES: &[Library] = &[
     library("libvotequorum", "corosync/votequorum.h", "votequorum_overview", CLIENT, &["votequorum(5)"]),
     library("libsam", "corosync/sam.h", "sam_overview", SAM, &["cmap_keys(7)"]),
     library("libcorosync_common", "corosync/corotypes.h", "corosync_common_overview", "", &["corosync(8)"]),
+    library("libevensong_replica", "evensong/replica.h", "evensong_replica_overview", REPLICA, &["evensong(8)"]),
     library("libSaAmf", "openais/saAmf.h", "saAmf_overview", "Always `SA_AIS_ERR_NOT_SUPPORTED`.", &["evensongd(8)"]),
     library("libSaCkpt", "openais/saCkpt.h", "saCkpt_overview", SAF, &["evensongd(8)"]),
     library("libSaClm", "openais/saClm.h", "saClm_overview", SAF, &["evensongd(8)"]),

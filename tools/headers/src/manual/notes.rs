@@ -51,13 +51,16 @@ pub fn sections(library: &Library, page: &str) -> Vec<(&'static str, String)> {
     let connects = uses_daemon
         && is_about(&["_initialize", "_initialize_map", "Initialize", "sam_register"])
         && !page.to_lowercase().contains("iteration");
+    // The replica library has its own dispatch, and allocates more than the reserve could supply.
+    let is_replica = library.name == "libevensong_replica";
     let dispatches = uses_daemon
+        && !is_replica
         && library.name != "libsam"
         && is_about(&["_fd_get", "_dispatch", "SelectionObjectGet", "Dispatch"]);
     let all = [
         (connects, "CONNECTION FAILURES", CONNECTING),
         (dispatches, "DISPATCHING", DISPATCHING),
-        (is_overview, "OUT OF MEMORY", MEMORY),
+        (is_overview && !is_replica, "OUT OF MEMORY", MEMORY),
         (connects, "ENVIRONMENT", ENVIRONMENT),
     ];
     all.into_iter().filter(|(applies, ..)| *applies).map(|(_, title, text)| (title, fill_in(library, text))).collect()
