@@ -14,8 +14,8 @@ replaces() {
 	} >>"debian/$1.substvars"
 }
 
-# links PACKAGE: lists the library symlinks of PACKAGE, spelled as in Debian package names
-links() { find "debian/$1/$libdir" -maxdepth 1 -type l -printf '%f\n' | tr 'A-Z_' 'a-z-'; }
+# links PACKAGE: lists the library symlinks of PACKAGE that other projects have too, spelled as in Debian package names
+links() { find "debian/$1/$libdir" -maxdepth 1 -type l ! -name 'libevensong*' -printf '%f\n' | tr 'A-Z_' 'a-z-'; }
 
 echo "corosync:Version=$version" >>debian/evensong.substvars
 links libevensong-legacy | sed 's/\.so\.//' | replaces libevensong-legacy

@@ -59,7 +59,8 @@ Conflicts:      libcfg7 libcmap4 libcorosync_common4 libcpg4 libquorum5 libsam4 
 # make dist lists the crates of the libraries here.
 
 %description libs
-The client libraries with the ABI of corosync 3.1, and libevs.
+The client libraries with the ABI of corosync 3.1, libevs, and
+libevensong_replica for replicated state and leader election.
 
 %package libs-legacy
 Summary:        Legacy client libraries of the evensong cluster engine
@@ -129,7 +130,7 @@ mv %{buildroot}%{_datadir}/doc/evensong/examples/* examples
 cp -r %{buildroot}%{_datadir}/doc/evensong/licences .
 (cd %{buildroot}%{_datadir} && rm -r doc/evensong evensong/etc evensong/installed-files)
 
-current='/lib(cfg.so.7|cmap.so.4|corosync_common.so.4|cpg.so.4|evs.so.4|quorum.so.5|sam.so.4|votequorum.so.8)'
+current='/lib(cfg.so.7|cmap.so.4|corosync_common.so.4|cpg.so.4|evensong_replica.so.1|evs.so.4|quorum.so.5|sam.so.4|votequorum.so.8)'
 (cd %{buildroot} && ls -d .%{_libdir}/lib*.so.*) | cut -c2- >libraries
 grep -E "$current" libraries >current.files
 grep -vE "$current" libraries >legacy.files
