@@ -6,7 +6,7 @@ STORM_SECONDS ?= 1800
 # The parts of the gates. In make verify, the computing parts run at idle priority beside the waiting ones. The others
 # run alone, because they measure time or need both CPUs.
 VERIFY_ALONE     = deny test-loaded bench-check
-VERIFY_WAITING   = test-upgrade test-stack test-failures lab-contract
+VERIFY_WAITING   = test-upgrade test-stack test-failures test-replica lab-contract
 VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-large mutations loom fuzz
 VERIFY_PLATFORMS = test-lib32 test-without-corosync test-container test-packages test-cts test-vm test-rpm test-emulated
 SOAK = quorum-search sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check lab-slow

@@ -59,7 +59,8 @@ SKIP_LOG := $(CURDIR)/target/skipped-tests
 SIM_LOG  := target/sim-check.log
 
 .PHONY: test test-selected test-unit-rest test-parallel test-foreground test-sim test-system test-timed \
-        test-unprivileged test-upgrade test-slow test-loaded test-stack test-failures abi compare loom fuzz deny
+        test-unprivileged test-upgrade test-slow test-loaded test-stack test-failures test-replica \
+        abi compare loom fuzz deny
 
 help::
 	@echo
@@ -73,6 +74,7 @@ help::
 	@echo '  make test-loaded   the long tests of the commands and of the event loop'
 	@echo '  make test-stack    the long tests with pacemaker or a quorum device, and the rolling switch from corosync'
 	@echo '  make test-failures fail each kind of system call of a running daemon, and exhaust its limits; needs root'
+	@echo '  make test-replica  replicated state and an election in C, through 50 faults; needs root'
 	@echo '  make test-upgrade  build releases 0.1.0 to 0.5.0 from git, and run their clients and daemons with this build'
 	@echo '                     (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo '  make loom          model-check the wake-up protocol of the shared-memory ring buffers'
@@ -147,6 +149,9 @@ test-loaded test-stack: need stage
 
 test-failures: need stage
 	$(CARGO) test $(SYSTEM_TESTS) --test lifecycle -- --ignored system_calls::
+
+test-replica: need stage
+	$(CARGO) test $(SYSTEM_TESTS) --test replica -- --ignored --show-output
 
 deny:
 	@$(CARGO) deny --version >/dev/null 2>&1 || { echo 'cargo-deny is missing: cargo install --locked cargo-deny' >&2; exit 1; }

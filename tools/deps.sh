@@ -102,6 +102,7 @@ tests)
 	want iproute2 'ip and tc, for multi-node tests' have_admin ip
 	want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
 	want strace 'fails the system calls of a running daemon' have strace
+	want valgrind 'checks the examples of libevensong_replica' have valgrind
 	want ethtool "sets the offloads of the benchmark's network" have_admin ethtool
 	want cmake 'for the test of the pkg-config files with CMake' have cmake
 	want mold 'for the same test with other linkers' have mold

@@ -163,6 +163,23 @@ fn clients_of_the_current_libraries_work_with_32_bits() {
 
 #[test]
 #[ignore = "needs the 32-bit libraries: make test-lib32"]
+fn replicas_and_elections_work_with_32_bits() {
+    let libdir = stage::usr().join("lib32");
+    let flags = pkg_config(&libdir, "--cflags --libs libevensong_replica");
+    let [layouts, calls] = ["replica/strict.c", "replica/calls.c"].map(|name| {
+        compile_as(&source(name), "linking-m32", |cc| {
+            cc.args(["-m32", "-pthread"]).args(&flags);
+        })
+    });
+    let daemon = c_tests::Daemon::start();
+    daemon.client(&layouts).env("LD_LIBRARY_PATH", &libdir).run().expect_success();
+    for scene in ["results", "structures", "failed_apply", "saved", "elections"] {
+        daemon.client(&calls).arg(scene).env("LD_LIBRARY_PATH", &libdir).run().expect_success();
+    }
+}
+
+#[test]
+#[ignore = "needs the 32-bit libraries: make test-lib32"]
 fn the_32_bit_libraries_install_beside_the_others() {
     let destdir = tempfile::tempdir().expect("a temporary directory");
     let make = |target| {

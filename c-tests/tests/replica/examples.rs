@@ -1,0 +1,111 @@
+//! `examples/table.c` and `examples/leader.c` do what the tutorial says, and are clean under valgrind.
+
+use c_tests::lab::Lab;
+use c_tests::process::find_in_path;
+use c_tests::{stage, Daemon, Program, Running};
+use evensong_client::{Election, ElectionOptions, OnLoss};
+
+use crate::{ask, build, cluster, on, TIMEOUT};
+
+const TABLE: &str = "../../examples/table.c";
+const LEADER: &str = "../../examples/leader.c";
+
+fn reaches(lab: &Lab, table: &mut Running, key: &str, answer: &str) {
+    lab.wait_until(answer, || ask(table, key).starts_with(answer));
+}
+
+#[test]
+fn the_table_survives_a_crash_and_a_split() {
+    let Some(lab) = cluster() else { return };
+    let start = |node: usize| {
+        let mut table = lab.node(node).client(build(TABLE, false)).timeout(4 * TIMEOUT).spawn();
+        assert!(table.line().is_some(), "{}", table.stderr_text());
+        table
+    };
+    let [mut first, mut second, mut third] = [1, 2, 3].map(start);
+    reaches(&lab, &mut first, "colour", "(none)");
+    assert_eq!(ask(&mut first, "colour red"), "added");
+    [&mut second, &mut third].into_iter().for_each(|table| reaches(&lab, table, "colour", "red"));
+
+    lab.node(1).kill();
+    lab.wait_for_ring(&[2, 3]);
+    assert_eq!(ask(&mut second, "colour green"), "replaced");
+    assert!(ask(&mut first, "colour").contains("connection to the daemon has ended"));
+    assert_eq!(first.finish().code(), Some(1));
+    lab.node(1).restart();
+    lab.wait_for_ring(&[1, 2, 3]);
+    let mut first = start(1);
+    reaches(&lab, &mut first, "colour", "green");
+
+    lab.split(&[&[1, 2], &[3]]);
+    [&[1, 2][..], &[3]].into_iter().for_each(|ring| _ = lab.wait_for_ring(ring));
+    reaches(&lab, &mut third, "colour", "the replica waits for quorum");
+    assert!(ask(&mut third, "colour black").starts_with("the replica waits for quorum"));
+    assert_eq!(ask(&mut first, "colour blue"), "replaced");
+    lab.heal();
+    reaches(&lab, &mut third, "colour", "blue");
+}
+
+#[test]
+fn a_c_leader_is_seen_by_a_rust_candidate_and_replaced_when_it_ends() {
+    let Some(lab) = cluster() else { return };
+    let options = ElectionOptions::new(|_| OnLoss::Continue).timeout(TIMEOUT);
+    let mut observer = Election::join(&on(&lab, 3), "election", options).expect("a candidate");
+    let start = |node: usize| lab.node(node).client(build(LEADER, false)).timeout(2 * TIMEOUT).spawn();
+    let mut shown_token = |line: String| {
+        let token = observer.leader().expect("a majority").expect("a leader").token;
+        assert!(line.ends_with(&format!(" with token {token}")), "{line}");
+        token
+    };
+    let mut first = start(1);
+    let earlier = shown_token(first.expect_line("I lead"));
+    let mut second = start(2);
+    assert_eq!(shown_token(second.expect_line("node 1 leads")), earlier);
+    first.finish().expect_success();
+    assert!(shown_token(second.expect_line("I lead")) > earlier);
+}
+
+/// Runs the table twice on one file, and then the leader, each under `wrapper`.
+fn run_both(wrapper: &[&str], is_static: bool) {
+    let daemon = Daemon::start();
+    let program = |name| daemon.client(&build(name, is_static)).under(wrapper).timeout(2 * TIMEOUT);
+    for (value, answer, note) in [("(none)", "added", "initial state"), ("dark red", "replaced", "have restarted")] {
+        let mut table = program(TABLE).arg(daemon.dir().join("table")).spawn();
+        assert!(table.line().is_some(), "{}", table.stderr_text());
+        assert_eq!([ask(&mut table, "colour"), ask(&mut table, "colour dark red")], [value, answer]);
+        assert!(table.finish().expect_success().stderr.contains(note));
+    }
+    let mut leader = program(LEADER).spawn();
+    leader.expect_line("I lead");
+    leader.finish().expect_success();
+}
+
+#[test]
+fn both_work_as_static_programs_and_the_table_resumes_from_its_file() {
+    run_both(&[], true);
+}
+
+#[test]
+fn both_are_clean_under_valgrind() {
+    if find_in_path("valgrind").is_none() {
+        return c_tests::skipped("valgrind is not installed (make deps)");
+    }
+    run_both(&["valgrind", "--quiet", "--error-exitcode=99", "--leak-check=full"], false);
+}
+
+/// C++98 lacks the `long long` constants that `corosync/corotypes.h` defines, so it accepts them only without
+/// `-pedantic`.
+#[test]
+fn the_header_compiles_as_strict_c99_and_cpp() {
+    let source = c_tests::compile::source("replica/strict.c");
+    for (language, standard) in [("c", "c99"), ("c", "c17"), ("c++", "c++11"), ("c++", "c++20")] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let program = directory.path().join("strict");
+        let mut cc = c_tests::compile::compiler(language == "c++");
+        cc.args([&format!("-std={standard}"), "-pedantic", "-Wall", "-Wextra", "-Werror", "-x", language]);
+        cc.arg(&source).arg("-o").arg(&program).arg("-I").arg(stage::include());
+        cc.arg("-L").arg(stage::lib()).arg("-levensong_replica");
+        c_tests::compile::run(cc, &source);
+        Program::new(program).env("LD_LIBRARY_PATH", stage::lib()).run().expect_success();
+    }
+}

@@ -1,0 +1,46 @@
+//! Tests of libevensong_replica, the C interface to replicated state and leader election. Their C programs are in
+//! `c-tests/c/replica` and `examples`.
+
+mod calls;
+mod examples;
+mod faults;
+mod transfer;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use c_tests::compile::{compile_as, source};
+use c_tests::lab::{Config, Engine, Lab};
+use c_tests::{stage, Program, Running};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Compiles a file below `c-tests/c` with only the flags of pkg-config, as a shared or a fully static program.
+fn build(name: &str, is_static: bool) -> PathBuf {
+    compile_as(&source(name), if is_static { "replica-static" } else { "replica" }, |cc| {
+        let query = Program::new("pkg-config").args(["--cflags", "--libs", "libevensong_replica"]);
+        let query = query.args(is_static.then_some("--static")).env("PKG_CONFIG_PATH", stage::lib().join("pkgconfig"));
+        cc.args(query.run().expect_success().stdout.split_whitespace()).arg("-pthread");
+        cc.args(is_static.then_some("-static"));
+    })
+}
+
+/// Three nodes that remove a silent one within a second.
+fn cluster() -> Option<Lab> {
+    let lab = Lab::new(3)?;
+    let sections = "quorum {\n  provider: corosync_votequorum\n}\nevensong {\n  failure_timeout_ms: 1000\n}";
+    lab.configure(Config::default().token(1000).section(sections));
+    lab.form(&[Engine::Evensong; 3]);
+    Some(lab)
+}
+
+/// The daemon of a lab node, for a Rust client.
+fn on(lab: &Lab, node: usize) -> evensong_client::Daemon {
+    evensong_client::Daemon::at(lab.node(node).path("/run/evensong"))
+}
+
+/// Types a line, and returns the answer.
+fn ask(program: &mut Running, line: &str) -> String {
+    program.say(line);
+    program.line().unwrap_or_else(|| panic!("no answer to {line:?}: {}", program.stderr_text()))
+}
