@@ -29,6 +29,9 @@ pub const STATIC_EVS: &str = "evsbench-static";
 /// Programs that need the SA Forum libraries, which a baseline build may lack.
 pub const SAF: [&str; 2] = ["ckptbench", "evtbench"];
 
+/// The program that needs libevensong_replica, which a baseline build may lack.
+pub const REPLICA: &str = "replicabench";
+
 /// Builds the optimized program of a package in this workspace.
 pub fn rust_program(package: &str) -> Result<PathBuf, String> {
     let mut cargo = std::process::Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
@@ -61,6 +64,7 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
             if SAF.contains(&name) {
                 command.args(["-lSaCkpt", "-lSaClm", "-lSaEvt"]);
             }
+            command.args((name == REPLICA).then_some("-levensong_replica"));
         }
         (Headers::None(options), _) => {
             command.args(options);

@@ -75,7 +75,8 @@ struct Cli {
     /// Run only these sections
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Section>,
-    /// In setups, everyday, evs, zc, copy, chat, scale and failover, run only cases with this in their name; repeatable
+    /// In setups, everyday, evs, zc, copy, chat, crate, scale and failover, run only cases with this in their name;
+    /// repeatable
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["publish", "update"])]
     case: Vec<String>,
     /// In failover, let a healthy node flood links of 20 Mbit/s, so that the faulty one relays
@@ -365,7 +366,7 @@ fn compile_programs(root: &Path, session: &Session, build: Build, names: &[&str]
     let Some(usr) = session.side(build).ok().and_then(Side::usr) else { return Ok(()) };
     let programs = &session.programs_of(build);
     for name in ["cpgbench"].iter().chain(names).filter(|name| !programs.join(name).exists()) {
-        if build == Build::Baseline && compile::SAF.contains(name) {
+        if build == Build::Baseline && (compile::SAF.contains(name) || *name == compile::REPLICA) {
             continue;
         }
         let headers = if *name == "plainloop" { Headers::System } else { Headers::Staged(usr) };

@@ -1,5 +1,5 @@
 //! The `crate` section. It compares the Rust crate `evensong-client` with libcpg, and the crate's replicated state
-//! machine with etcd.
+//! machine with etcd and with its C interface.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use std::time::Duration;
 use evensong_lab::lab::{address, Config, Lab};
 use evensong_lab::Running;
 
+use crate::compile::REPLICA;
 use crate::knet::ENCRYPTED;
 use crate::plan::{Extent, Goal};
 use crate::report::{Column, Report, Row};
@@ -17,9 +18,9 @@ use crate::target::{Build, Target};
 pub const SPEC: Spec = Spec {
     key: "crate",
     title: "The Rust crate, and replicated state on three encrypted nodes",
-    programs: &["ringbench", "cpglat"],
+    programs: &["ringbench", "cpglat", REPLICA],
     needs: &[Need::Namespaces],
-    run_plans: [RunPlan(1, 0.3, 20.0), RunPlan(1, 1.0, 30.0), RunPlan(5, 2.0, 200.0), RunPlan(5, 3.0, 260.0)],
+    run_plans: [RunPlan(1, 0.3, 22.0), RunPlan(1, 1.0, 35.0), RunPlan(5, 2.0, 245.0), RunPlan(5, 3.0, 325.0)],
     all_cases_by_default: true,
     axis: None,
     measure,
@@ -36,21 +37,36 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let (built, link) = (crate::compile::rust_program(CLIENT)?, session.program(CLIENT));
     std::os::unix::fs::symlink(built, &link).map_err(|e| format!("{}: {e}", link.display()))?;
-    let single = Target::form(session, &[Build::Evensong], 1, &Config::default())?.remove(0);
-    floods(session, &single, "one node", extent, report)?;
-    drop(single);
+    if session.selects("one node") {
+        let single = Target::form(session, &[Build::Evensong], 1, &Config::default())?.remove(0);
+        floods(session, &single, "one node", extent, report)?;
+    }
     let target = Target::form(session, &[Build::Evensong], 3, &ENCRYPTED.config(Config::default()))?.remove(0);
     ENCRYPTED.wait_for_mtu(target.lab().ok_or("no lab")?);
-    floods(session, &target, "three nodes", extent, report)?;
-    snapshot(session, &target, extent, report)?;
-    updates(session, &target, extent, report)
+    if session.selects("three nodes") {
+        floods(session, &target, "three nodes", extent, report)?;
+    }
+    if session.selects("snapshot") {
+        snapshot(session, &target, extent, report)?;
+    }
+    if session.selects("updates") {
+        updates(session, &target, extent, report)?;
+    }
+    if session.selects("from C") {
+        updates_from_c(session, &target, extent, report)?;
+    }
+    Ok(())
 }
 
-/// Runs the client on node 1, and returns these fields of its result.
 fn run_client(target: &Target, arguments: &str, fields: &[&str]) -> Result<Vec<f64>, String> {
+    run(target, &format!("{CLIENT} {arguments}"), fields)
+}
+
+/// Runs a program on node 1, and returns these fields of its result.
+fn run(target: &Target, line: &str, fields: &[&str]) -> Result<Vec<f64>, String> {
     // `Target::run` waits for twice the given time plus 60 s. With a quarter of `TIMEOUT` (30 s), it waits for
     // `TIMEOUT` in all.
-    let values = target.run("crate", &format!("{CLIENT} {arguments}"), TIMEOUT.as_secs_f64() / 4.0)?;
+    let values = target.run("crate", line, TIMEOUT.as_secs_f64() / 4.0)?;
     let figure = |field: &&str| values.first().and_then(|value| value[field].as_f64()).ok_or(format!("no {field}"));
     fields.iter().map(figure).collect()
 }
@@ -130,6 +146,21 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
     latency.ours = rows[0].ours.clone();
     session.add(latency, Goal::RatioAtMost { must: 4.0, aim: 2.0 }, report);
     rows.into_iter().for_each(|row| session.add(row, Goal::None, report));
+    Ok(())
+}
+
+/// The sender uses libevensong_replica or the crate. The other two replicas are the same in both cases.
+fn updates_from_c(session: &Session, target: &Target, extent: Extent, report: &mut Report) -> Result<(), String> {
+    let mut rows = [Row::new(SPEC.key, "512 pipelined updates of 100 B from C", "msg/s", "Rust")];
+    for _ in 0..extent.runs {
+        for (column, sender) in [(Column::Ours, REPLICA), (Column::Reference, &format!("{CLIENT} update"))] {
+            session.sample(&mut rows, column, report, || {
+                let (_replicas, name) = start_replicas(session, target, 0)?;
+                run(target, &format!("{sender} {name} {}", extent.seconds), &["per_second"])
+            })?;
+        }
+    }
+    rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.9, aim: 1.0 }, report));
     Ok(())
 }
 
