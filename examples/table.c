@@ -86,6 +86,8 @@ int main(int argc, char **argv)
 	cs_error_t error = CS_OK;
 	char line[256], answer[16];
 
+	/* Even without a file, wait for all nodes, because another one may have the only copy. */
+	options.flags = argc > 1 ? EVENSONG_REPLICA_START_WITH_ALL : 0;
 	if (file) {
 		options.saved_version = table.version;
 		if (!fread(&table, sizeof(table), 1, file) || fclose(file))

@@ -40,7 +40,8 @@
 /**
  * After half of the nodes or more have lost their state, wait for a replica on every node. Only then is the group
  * certain to find the newest copy. The whole group waits if one replica does. This is the default with a saved
- * version.
+ * version. A program that saves its state should also set it when it has no copy, because a majority without copies
+ * would otherwise start empty, and a later replica would have to discard the only one.
  */
 #define EVENSONG_REPLICA_START_WITH_ALL 1
 
@@ -75,7 +76,7 @@
 /**
  * Stop this replica with its state unchanged. `evensong_replica_save` still works then.
  */
-#define EVENSONG_LOSS_STOP 1
+#define EVENSONG_LOSS_STOP -1
 
 /**
  * The replica is ready, or has stopped.
@@ -98,7 +99,7 @@
 #define EVENSONG_WAIT_ABSENT_NODES 3
 
 /**
- * Replicas in the group do not answer, and the others are too few without them.
+ * Replicas in the group have not answered yet, and the others are too few without them.
  */
 #define EVENSONG_WAIT_REPLICAS 4
 
@@ -108,7 +109,7 @@
 #define EVENSONG_WAIT_SNAPSHOT 5
 
 /**
- * The local daemon does not deliver: it is frozen, or its ring has stalled.
+ * The local daemon does not deliver: its membership is changing, it is frozen, or its ring has stalled.
  */
 #define EVENSONG_WAIT_DAEMON 6
 
@@ -204,7 +205,7 @@ typedef struct evensong_update_t {
  * with the state locked. The effect must depend only on the state and the update: no clock, randomness or local file.
  *
  * It returns 0, also for an update that it rejects through `result`. Any other value stops this replica, whose state
- * can then no longer be read or saved.
+ * can then no longer be read or saved. That includes `CS_OK`, which is 1: no callback returns a `cs_error_t`.
  */
 typedef int (*evensong_apply_fn_t)(void *context,
                                    const struct evensong_update_t *update,
@@ -256,6 +257,9 @@ typedef int (*evensong_loss_fn_t)(void *context, const struct evensong_loss_t *l
  * Tells the state that the group now has these `count` `members`, so that it can release the locks or sessions of any
  * other replica. A replica that was cut off or silent may return with the same id. The callback runs at the same point
  * of the order on all replicas, and has the rules and the return value of `evensong_apply_fn_t`.
+ *
+ * A replica that gets a snapshot skips the calls that the snapshot covers, even the one that left it out. So after each
+ * restore, a program must check which of its own locks the state still has.
  */
 typedef int (*evensong_members_fn_t)(void *context,
                                      const struct evensong_replica_id_t *members,
@@ -307,7 +311,8 @@ typedef struct evensong_replica_options_t {
   evensong_changed_fn_t changed;
   /**
    * NULL, or the version from `evensong_replica_save`, if the program has loaded the state that it saved with that
-   * version. The two must match exactly, because replicas with equal versions exchange no snapshot.
+   * version, under the same name. The two must match exactly, because replicas with equal versions exchange no
+   * snapshot.
    */
   const char *saved_version;
   /**
@@ -357,8 +362,8 @@ typedef struct evensong_replica_status_t {
    */
   cs_error_t error;
   /**
-   * One of `EVENSONG_WAIT_*`: why it is not ready, or why its calls have had no result for a second. A later release
-   * may add others.
+   * One of `EVENSONG_WAIT_*`: why it is not ready, or why its calls have had no result for a second. Every join and
+   * leave causes brief waits, so report one only if it lasts. A later release may add other values.
    */
   uint32_t waiting;
   /**
@@ -405,12 +410,12 @@ typedef struct evensong_election_options_t {
    */
   evensong_changed_fn_t changed;
   /**
-   * How long a call waits for each answer of a majority. The default is 2,000.
+   * How long a call waits for each answer of a majority. The default is 2,000, and the limit 500 less than the lease.
    */
   uint32_t timeout_ms;
   /**
-   * How long a leader may go without a campaign. The default is 10,000, and the minimum 2,000. Use the same lease
-   * for every candidate.
+   * How long a leader may take from the end of one campaign to the next. The default is 10,000, and the minimum
+   * 2,000. Use the same lease for every candidate.
    */
   uint32_t lease_ms;
 } evensong_election_options_t;

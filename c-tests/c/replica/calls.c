@@ -98,7 +98,7 @@ static int apply(void *context, const evensong_update_t *update, evensong_buffer
 	if (is(update, "spoil"))
 		FAILS(evensong_buffer_append(result, NULL, 1), CS_ERR_INVALID_PARAM, "NULL");
 	OK(evensong_buffer_append(result, update->data, update->len));
-	return is(update, "fail") ? 42 : 0;
+	return is(update, "fail") ? 42 : is(update, "habit") ? CS_OK : 0;
 }
 
 /* A group of one transfers no state. */
@@ -410,6 +410,7 @@ static void stops(const char *cause, const char *words)
 static void failed_apply(void)
 {
 	stops("fail", "the apply callback has returned 42");
+	stops("habit", "which is CS_OK");
 	stops("spoil", "evensong_buffer_append has failed in the apply callback");
 }
 
@@ -425,6 +426,7 @@ static void saved(void)
 	loss_answer = EVENSONG_LOSS_STOP;
 	OK(evensong_replica_initialize(&handle, "calls", &options));
 	FAILS(evensong_replica_wait_ready(handle, -1), CS_ERR_FAILED_OPERATION, "may lack the latest updates");
+	CHECK(strstr(evensong_replica_last_error(), "the loss callback"));
 	CHECK(loss_kind == EVENSONG_LOSS_KIND_RESTARTS);
 	OK(evensong_replica_save(handle, -1, save_version, &number));
 	OK(evensong_replica_finalize(handle));

@@ -69,7 +69,11 @@ impl From<Error> for Failure {
                 return Failure::new(cs_error_t::CS_ERR_LIBRARY, text);
             }
             Error::Stopped(FINALIZED) => return Failure::finalized(),
-            Error::Stopped(_) | Error::Lost(_) => cs_error_t::CS_ERR_FAILED_OPERATION,
+            Error::Lost(_) => {
+                let text = format!("{error}; the loss callback has not returned EVENSONG_LOSS_CONTINUE");
+                return Failure::new(cs_error_t::CS_ERR_FAILED_OPERATION, text);
+            }
+            Error::Stopped(_) => cs_error_t::CS_ERR_FAILED_OPERATION,
             Error::Incompatible => cs_error_t::CS_ERR_VERSION,
             Error::PermissionDenied => cs_error_t::CS_ERR_ACCESS,
             Error::Invalid(_) => cs_error_t::CS_ERR_INVALID_PARAM,

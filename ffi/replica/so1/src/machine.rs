@@ -93,6 +93,7 @@ impl StateMachine for Machine {
 fn check(name: &str, callback: impl FnOnce() -> c_int) -> std::result::Result<(), String> {
     match restricted(callback) {
         0 => Ok(()),
+        1 => Err(format!("the {name} callback has returned 1, which is CS_OK, but only 0 means success")),
         code => Err(format!("the {name} callback has returned {code}")),
     }
 }

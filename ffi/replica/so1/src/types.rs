@@ -19,7 +19,8 @@ pub const EVENSONG_REPLICA_MEMBERS_MAX: usize = 128;
 
 /// After half of the nodes or more have lost their state, wait for a replica on every node. Only then is the group
 /// certain to find the newest copy. The whole group waits if one replica does. This is the default with a saved
-/// version.
+/// version. A program that saves its state should also set it when it has no copy, because a majority without copies
+/// would otherwise start empty, and a later replica would have to discard the only one.
 pub const EVENSONG_REPLICA_START_WITH_ALL: u32 = 1;
 /// In that case, wait only for a majority, as is necessary if a node is gone for good. This is the default without a
 /// saved version.
@@ -37,7 +38,7 @@ pub const EVENSONG_LOSS_KIND_DISCARDS: u32 = 3;
 /// Accept the loss.
 pub const EVENSONG_LOSS_CONTINUE: c_int = 0;
 /// Stop this replica with its state unchanged. `evensong_replica_save` still works then.
-pub const EVENSONG_LOSS_STOP: c_int = 1;
+pub const EVENSONG_LOSS_STOP: c_int = -1;
 
 /// The replica is ready, or has stopped.
 pub const EVENSONG_WAIT_NONE: u32 = 0;
@@ -47,11 +48,11 @@ pub const EVENSONG_WAIT_QUORUM: u32 = 1;
 pub const EVENSONG_WAIT_MORE_REPLICAS: u32 = 2;
 /// An absent node may have newer updates. Bring it back, and do not restart the running replicas.
 pub const EVENSONG_WAIT_ABSENT_NODES: u32 = 3;
-/// Replicas in the group do not answer, and the others are too few without them.
+/// Replicas in the group have not answered yet, and the others are too few without them.
 pub const EVENSONG_WAIT_REPLICAS: u32 = 4;
 /// Another replica has yet to send its snapshot, or the transfer has failed and is repeated.
 pub const EVENSONG_WAIT_SNAPSHOT: u32 = 5;
-/// The local daemon does not deliver: it is frozen, or its ring has stalled.
+/// The local daemon does not deliver: its membership is changing, it is frozen, or its ring has stalled.
 pub const EVENSONG_WAIT_DAEMON: u32 = 6;
 /// A callback of this program has not returned for a second.
 pub const EVENSONG_WAIT_CALLBACK: u32 = 7;
@@ -144,8 +145,8 @@ pub struct evensong_replica_status_t {
     pub size: usize,
     /// `CS_OK` if the replica is ready, and `CS_ERR_TRY_AGAIN` while it waits. Any other code says why it has stopped.
     pub error: cs_error_t,
-    /// One of `EVENSONG_WAIT_*`: why it is not ready, or why its calls have had no result for a second. A later release
-    /// may add others.
+    /// One of `EVENSONG_WAIT_*`: why it is not ready, or why its calls have had no result for a second. Every join and
+    /// leave causes brief waits, so report one only if it lasts. A later release may add other values.
     pub waiting: u32,
     /// This replica.
     pub id: evensong_replica_id_t,
@@ -163,7 +164,7 @@ pub struct evensong_replica_status_t {
 /// with the state locked. The effect must depend only on the state and the update: no clock, randomness or local file.
 ///
 /// It returns 0, also for an update that it rejects through `result`. Any other value stops this replica, whose state
-/// can then no longer be read or saved.
+/// can then no longer be read or saved. That includes `CS_OK`, which is 1: no callback returns a `cs_error_t`.
 pub type evensong_apply_fn_t = Option<
     unsafe extern "C" fn(
         context: *mut c_void,
@@ -186,6 +187,9 @@ pub type evensong_restore_fn_t =
 /// Tells the state that the group now has these `count` `members`, so that it can release the locks or sessions of any
 /// other replica. A replica that was cut off or silent may return with the same id. The callback runs at the same point
 /// of the order on all replicas, and has the rules and the return value of `evensong_apply_fn_t`.
+///
+/// A replica that gets a snapshot skips the calls that the snapshot covers, even the one that left it out. So after each
+/// restore, a program must check which of its own locks the state still has.
 pub type evensong_members_fn_t = Option<
     unsafe extern "C" fn(
         context: *mut c_void,
@@ -261,7 +265,8 @@ pub struct evensong_replica_options_t {
     /// Optional.
     pub changed: evensong_changed_fn_t,
     /// NULL, or the version from `evensong_replica_save`, if the program has loaded the state that it saved with that
-    /// version. The two must match exactly, because replicas with equal versions exchange no snapshot.
+    /// version, under the same name. The two must match exactly, because replicas with equal versions exchange no
+    /// snapshot.
     pub saved_version: *const c_char,
     /// How long an update or consistent read waits for its result. The default is 60,000.
     pub timeout_ms: u32,
@@ -282,9 +287,9 @@ pub struct evensong_election_options_t {
     pub loss: evensong_loss_fn_t,
     /// Optional.
     pub changed: evensong_changed_fn_t,
-    /// How long a call waits for each answer of a majority. The default is 2,000.
+    /// How long a call waits for each answer of a majority. The default is 2,000, and the limit 500 less than the lease.
     pub timeout_ms: u32,
-    /// How long a leader may go without a campaign. The default is 10,000, and the minimum 2,000. Use the same lease
-    /// for every candidate.
+    /// How long a leader may take from the end of one campaign to the next. The default is 10,000, and the minimum
+    /// 2,000. Use the same lease for every candidate.
     pub lease_ms: u32,
 }
