@@ -264,8 +264,10 @@ impl Producer {
         records: Body<'_>,
     ) -> Result<bool, Corrupt> {
         let Some(target) = self.reserve(memory, head, records.len(), Reach::All)? else { return Ok(false) };
-        // SAFETY: `reserve` checked the range.
-        unsafe { copy(records.as_ptr(), target.as_ptr(), records.len() as usize) };
+        // The first byte can be the terminating zero of the reader's current message, so the first header is skipped.
+        let skipped = RECORD_HEADER.min(records.len()) as usize;
+        // SAFETY: `reserve` checked the range, and `skipped` is within it.
+        unsafe { copy(records.as_ptr().add(skipped), target.as_ptr().add(skipped), records.len() as usize - skipped) };
         let (mut at, framing) = (0, self.area.framing());
         for header in headers {
             assert!(record_size(header.len) <= records.len() - at, "header lengths must fit in the records");
