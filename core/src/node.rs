@@ -38,6 +38,7 @@ use self::service_sync::{Progress, ServiceSync};
 pub use self::shared::Counters;
 use self::shared::Shared;
 use self::statistics::Statistics;
+pub use self::unsent::Sender;
 use crate::config::NodeConfig;
 use crate::flow::wire::FlowMessage;
 use crate::flow::{self, Flow, ReaderState};
@@ -619,19 +620,15 @@ impl Node {
         self.control.registry.iter().all(ControlService::is_leave_delivered)
     }
 
-    /// Whether all members are known to have every frame that this node has sent.
-    pub fn is_confirmed(&self) -> bool {
-        self.shared.ring.is_confirmed()
-    }
-
-    /// Whether all members have every message that this node has accepted.
+    /// Whether all members have every message that this node has accepted from a client. The node's own traffic, which
+    /// may be waiting for a broken ring, does not count.
     pub fn is_flushed(&self) -> bool {
-        !self.control.registry.demand().has_output && !self.shared.ring.has_queued() && self.is_confirmed()
+        self.control.registry.demand().events == 0 && self.shared.ring.is_confirmed()
     }
 
-    /// The number of clients' messages in the send queue, by the sender's process id. evs messages name no process.
-    pub fn unsent_messages(&mut self) -> BTreeMap<Option<u32>, u64> {
-        unsent::count(&mut self.shared.ring)
+    /// The number of clients' messages that have not left this node, by sender.
+    pub fn unsent_messages(&mut self) -> BTreeMap<Sender, u64> {
+        unsent::count(&mut self.shared.ring, self.control.registry.demand().events)
     }
 
     /// The time since the ring last made progress.

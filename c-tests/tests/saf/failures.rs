@@ -1,6 +1,6 @@
 //! The SA Forum services with dead processes and nodes, partitions, and ring members that lack these services.
 
-use c_tests::lab::{Config, Engine, Group};
+use c_tests::lab::{Config, Engine, Group, DEEP_QUEUE};
 
 use crate::client::Client;
 use crate::{cluster, stable_cluster};
@@ -40,6 +40,17 @@ fn a_killed_node_loses_its_references_and_rejoins_with_the_state() {
     Client::on(&lab, 1, "ckpt", "open, read 1500000");
     Client::on(&lab, 1, "msg", "own, receive 10");
     Client::on(&lab, 1, "lck", "open, busy");
+}
+
+#[test]
+fn a_clean_stop_delivers_the_published_events() {
+    let Some(lab) = stable_cluster() else { return };
+    let mut subscriber = Client::on(&lab, 2, "evt", "subscribe, retain 0");
+    let mut publisher = Client::on(&lab, 1, "evt", "open");
+    lab.uplink(1).shape(5, DEEP_QUEUE);
+    publisher.run("burst 2000");
+    assert!(lab.node(1).stop().0.success());
+    subscriber.run("receive 2000");
 }
 
 #[test]

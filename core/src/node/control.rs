@@ -157,6 +157,9 @@ impl Control {
             let size = (ring.visit_bytes() / 8).clamp(512, 64 * 1024);
             let Some(message) = self.registry.poll_message(size, *now) else { return any };
             ring.mcast(&[&message.bytes], false, *now, outputs);
+            if self.registry.demand().events > 0 {
+                ring.await_confirmation();
+            }
             self.bulk_visit = ring.originated_count();
             any = true;
         }

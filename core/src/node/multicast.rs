@@ -221,6 +221,9 @@ impl Multicast {
         }
         shared.traffic.sent(route_of(message));
         shared.ring.mcast_filled(head, len as usize, fill, safe, shared.now, &mut shared.outputs);
+        if message.payload().is_some() {
+            shared.ring.await_confirmation();
+        }
     }
 
     /// Delivers a message that the ring has ordered.

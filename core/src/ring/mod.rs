@@ -78,6 +78,7 @@ pub struct Ring<M> {
     hold: TokenHold,
     sender: TokenSender,
     retransmit_log: RetransmitLog,
+    awaits_confirmation: bool,
     bad_frames: u64,
 }
 
@@ -96,6 +97,7 @@ impl<M> Ring<M> {
             hold: TokenHold::default(),
             sender: TokenSender::default(),
             retransmit_log: RetransmitLog::default(),
+            awaits_confirmation: false,
             bad_frames: 0,
             env,
         }
@@ -467,6 +469,7 @@ impl<M> Ring<M> {
         self.outbox.flush(2 * self.policy.share(env) as usize);
         let stable = self.ordering.stable();
         let last_aru = self.ordering.on_aru(token.aru, env);
+        self.awaits_confirmation = !self.is_confirmed();
         let backlog = self.ordering.backlog(&self.outbox);
         let frames = self.policy.allowance(&token, backlog, view, env);
         // If client messages are waiting, retransmissions leave half of a byte budget to them.
@@ -799,19 +802,20 @@ impl<M> Ring<M> {
         Seq(self.ordering.originated())
     }
 
-    /// Whether messages other than those of service synchronization wait for the token.
-    pub fn has_queued(&self) -> bool {
-        !self.outbox.regular.is_empty()
-    }
-
-    /// Passes each of those messages to `visit`.
+    /// Passes each queued message, other than those of service synchronization, to `visit`.
     pub fn visit_queued(&mut self, visit: impl FnMut(&[u8])) {
         self.outbox.regular.visit_messages(visit);
     }
 
-    /// Whether all members are known to have every frame that this node has sent.
+    /// Makes [`Ring::is_confirmed`] wait for the messages that are queued now.
+    #[inline]
+    pub fn await_confirmation(&mut self) {
+        self.awaits_confirmation = true;
+    }
+
+    /// Whether all members are known to have the messages that were queued at the last [`Ring::await_confirmation`].
     pub fn is_confirmed(&self) -> bool {
-        !self.ordering.has_unstable_from(self.env.me)
+        !self.awaits_confirmation || self.outbox.regular.is_empty() && !self.ordering.has_unstable_from(self.env.me)
     }
 
     /// The number of frame payloads that wait for the token, and how many more the clients may add.

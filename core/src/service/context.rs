@@ -184,6 +184,8 @@ pub struct Demand {
     /// Whether the service is spreading the work for one message over several ticks, so that further deliveries should
     /// wait.
     pub busy: bool,
+    /// The undelivered events that the service has reported to their publishers as sent.
+    pub events: usize,
 }
 
 /// A service. Every callback has a default. A new one must also be forwarded by

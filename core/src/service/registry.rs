@@ -318,6 +318,7 @@ impl Registry {
             has_output: all.has_output || one.has_output,
             congested: all.congested || one.congested,
             busy: all.busy || one.busy,
+            events: all.events + one.events,
         });
         self.update_deadline();
     }

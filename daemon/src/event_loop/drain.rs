@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant};
 
+use evensong_core::node::Sender;
 use evensong_core::output::LogLevel;
 
 use super::{Environment, EventLoop};
@@ -17,10 +18,6 @@ impl<S: Environment> EventLoop<S> {
     /// has made no progress for the token timeout, or when another node kills this one.
     pub(super) fn drain(&mut self, turns: &mut (u32, Instant)) -> io::Result<()> {
         self.ipc.stop_accepting();
-        // The node's own traffic, which may be waiting for a broken ring, does not delay a stop.
-        if !self.ipc.has_messages() && self.node.unsent_messages().is_empty() && self.node.is_confirmed() {
-            return Ok(());
-        }
         let until = Instant::now() + DRAIN_MAX;
         while self.ipc.has_messages() || !self.node.is_flushed() {
             let is_stalled = self.node.since_progress() >= self.node.config().totem.token;
@@ -34,12 +31,16 @@ impl<S: Environment> EventLoop<S> {
 
     /// Logs the accepted messages that the stop leaves unsent.
     pub(super) fn log_undelivered(&mut self) {
-        let mut counts: BTreeMap<Option<u32>, u64> = self.node.unsent_messages();
+        let mut counts: BTreeMap<Sender, u64> = self.node.unsent_messages();
         for (pid, count) in self.ipc.queued_messages() {
-            *counts.entry(Some(pid)).or_default() += count;
+            *counts.entry(Sender::Process(pid)).or_default() += count;
         }
-        for (pid, count) in &counts {
-            let client = pid.map_or("evs clients".to_owned(), |pid| format!("process {pid}"));
+        for (sender, count) in &counts {
+            let client = match sender {
+                Sender::Process(pid) => format!("process {pid}"),
+                Sender::Evs => "evs clients".to_owned(),
+                Sender::Publisher => "the SA Forum event service".to_owned(),
+            };
             let text = format!("The daemon stops without having sent {count} accepted messages of {client}");
             self.env.log(LogLevel::Warning, "IPC", &text);
         }

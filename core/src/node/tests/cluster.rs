@@ -26,6 +26,7 @@ mod logs;
 mod panics;
 mod registry;
 mod rest;
+mod stop;
 mod window;
 
 /// The nodes and the frames in flight between them. A frame takes 0.1 ms.

@@ -114,6 +114,10 @@ impl Engine {
         self.undelivered.bytes()
     }
 
+    pub fn undelivered_events(&self) -> usize {
+        self.undelivered.events()
+    }
+
     pub fn pauses_publishers(&self) -> bool {
         let window_full = self.undelivered.bytes() >= PUBLISH_WINDOW || self.undelivered.events() >= PUBLISH_EVENTS;
         window_full || self.epoch.reported_pause || !self.epoch.pausing.is_empty()

@@ -549,7 +549,12 @@ impl ControlService for Saf {
 
     fn demand(&self) -> Demand {
         let engine = &self.engine;
-        Demand { has_output: engine.has_output(), congested: engine.pauses_publishers(), busy: engine.is_merging() }
+        Demand {
+            has_output: engine.has_output(),
+            congested: engine.pauses_publishers(),
+            busy: engine.is_merging(),
+            events: engine.undelivered_events(),
+        }
     }
 
     fn poll_message(&mut self, size: usize, now: Instant) -> Option<Outgoing> {
