@@ -12,7 +12,7 @@ UNUSED static struct evs_group group_of(const char *text)
 	struct evs_group group;
 
 	memset(&group, 0, sizeof(group));
-	memcpy(group.key, text, strnlen(text, sizeof(group.key) - 1));
+	snprintf(group.key, sizeof(group.key), "%s", text);
 	return group;
 }
 

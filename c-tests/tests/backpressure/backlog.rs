@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use c_tests::compile::source;
 use c_tests::lab::Engine::{Corosync, Evensong};
+use c_tests::lab::DEEP_QUEUE;
+use c_tests::{compile, Against};
 
 use crate::client::{group, Api, CS_ERR_TRY_AGAIN, CS_OK};
 use crate::queued::{pair, BACKLOG, SIZE};
-use crate::{assert_undisturbed, defaults, ring};
+use crate::{assert_undisturbed, defaults, ring, TIMEOUT};
 
 const CS_ERR_NOT_EXIST: u64 = 12;
 const CS_ERR_NO_RESOURCES: u64 = 18;
@@ -24,6 +27,16 @@ fn timed_no_call_waits_a_second_behind_queued_messages() {
             assert!(done.milliseconds < 1000 && (done.result == CS_OK || may_refuse), "{engine:?}, {call}: {done:?}");
         }
     }
+}
+
+/// The other thread would otherwise queue 8 MiB between two fragments, or not get through at all.
+#[test]
+fn a_large_message_does_not_wait_behind_the_flood_of_another_thread() {
+    let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
+    lab.uplink(1).shape(30, DEEP_QUEUE);
+    let done = lab.node(1).client(compile(&source("lab/fragments.c"), Against::Staged)).timeout(TIMEOUT).run();
+    let kilobytes: u64 = done.expect_success().stdout.trim().parse().expect("a number");
+    assert!((1..1024).contains(&kilobytes), "{kilobytes} kB were queued beside the large message");
 }
 
 /// The paused peer keeps the backlog from draining, so every call must be answered ahead of it.
@@ -67,9 +80,10 @@ fn evs_calls_are_answered_or_refused_ahead_of_queued_messages() {
 
 #[test]
 fn the_queued_messages_of_a_finalized_handle_count_against_the_memory_limit() {
-    // One connection takes 21 MiB.
-    let config = defaults().token(100_000).section("evensong {\n  ipc_memory_max: 40M\n}");
+    // One connection takes 21 MiB, so two fit.
+    let config = defaults().token(100_000).section("evensong {\n  ipc_memory_max: 50M\n}");
     let Some(lab) = ring(&[Evensong; 2], config) else { return };
+    let _other = group(&lab, Api::Cpg, "other", [1]);
     let [mut sender, reader] = pair(&lab, 1000);
     lab.node(2).pause();
     sender.queue(BACKLOG);

@@ -26,7 +26,15 @@ pub struct Queued<'a> {
 }
 
 pub fn program(lab: &Lab, node: usize) -> Program {
-    lab.node(node).client(compile(&source("lab/queued.c"), Against::Staged)).arg("queued").timeout(TIMEOUT * 4)
+    built(lab, node, Against::Staged)
+}
+
+pub fn with_corosyncs_library(lab: &Lab, node: usize) -> Program {
+    built(lab, node, Against::System).env_remove("LD_LIBRARY_PATH")
+}
+
+fn built(lab: &Lab, node: usize, against: Against) -> Program {
+    lab.node(node).client(compile(&source("lab/queued.c"), against)).arg("queued").timeout(TIMEOUT * 4)
 }
 
 /// A sender on node 1, whose link has this rate in Mbit/s, and a reader on node 2.

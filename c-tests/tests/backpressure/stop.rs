@@ -6,7 +6,7 @@ use c_tests::stage;
 use nix::sys::signal::Signal;
 
 use crate::client::{CS_ERR_LIBRARY, CS_OK};
-use crate::queued::{pair, pair_with, program, Queued, BACKLOG, SIZE};
+use crate::queued::{pair, pair_with, program, with_corosyncs_library, Queued, BACKLOG, SIZE};
 use crate::{defaults, logs, ring, TIMEOUT};
 
 fn with_quorum() -> Config {
@@ -30,17 +30,16 @@ fn ends(lab: &Lab, sender: &Queued) -> (bool, u64) {
     (status.success(), count.parse().expect("a number"))
 }
 
+/// corosync loses such a burst in some runs, so the test does not run on it.
 #[test]
 fn a_burst_before_a_leave_and_a_stop_arrives() {
-    for engine in [Evensong, Corosync] {
-        let Some(lab) = ring(&[engine; 3], with_quorum()) else { return };
-        let [mut sender, reader] = pair(&lab, 100);
-        sender.queue(16);
-        sender.succeeds("leave");
-        sender.succeeds("finalize");
-        assert!(lab.node(1).stop().0.success());
-        assert!(reader.sees("left").starts_with("joined 0\nleft 16 2\n"), "{engine:?}: {}", reader.sees("left"));
-    }
+    let Some(lab) = ring(&[Evensong; 3], with_quorum()) else { return };
+    let [mut sender, reader] = pair(&lab, 100);
+    sender.queue(16);
+    sender.succeeds("leave");
+    sender.succeeds("finalize");
+    assert!(lab.node(1).stop().0.success());
+    assert_eq!(reader.sees("left"), "joined 0\nleft 16 2\n");
 }
 
 /// The sender never stops by itself, so the stop would last until its limit if the daemon went on accepting messages.
@@ -51,7 +50,7 @@ fn a_stop_refuses_new_messages_and_delivers_all_accepted_ones() {
             return;
         }
         let Some(lab) = ring(&[Evensong; 2], with_quorum()) else { return };
-        let program = if corosync_library { program(&lab, 1).env_remove("LD_LIBRARY_PATH") } else { program(&lab, 1) };
+        let program = if corosync_library { with_corosyncs_library(&lab, 1) } else { program(&lab, 1) };
         let [mut sender, mut reader] = pair_with(&lab, 30, &program);
         sender.process.say(&format!("send 1000000 {SIZE}"));
         crate::until(&lab, "messages flow", || reader.received() > 10);

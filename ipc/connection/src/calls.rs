@@ -38,16 +38,16 @@ impl Calls {
             // This is not a signal handler, but a forked child that has timed out waiting for the lock.
             return Err(Status::TryAgain);
         }
-        if channel.memory.layout().has_posted_calls() {
-            if request::is_postable(request.header.kind) && request.arguments.len() <= POSTED_ARGUMENTS_MAX {
-                return post(channel, request.header.kind, request.arguments, deadline);
-            }
-            if request::needs_barrier(&request.header) && channel.has_queued_requests() {
-                match post(channel, kind::BARRIER, &[], deadline)? {
-                    (Status::Ok, _) => {}
-                    // The caller must not take this for the daemon's answer to its own request.
-                    (refusal, _) => return Err(refusal),
-                }
+        let may_post = channel.memory.layout().has_posted_calls();
+        if may_post && request::is_postable(request.header.kind) && request.arguments.len() <= POSTED_ARGUMENTS_MAX {
+            return post(channel, request.header.kind, request.arguments, deadline);
+        }
+        let claim = requests.precedence.claim();
+        if may_post && request::needs_barrier(&request.header) && channel.has_queued_requests() {
+            match post(channel, kind::BARRIER, &[], deadline)? {
+                (Status::Ok, _) => {}
+                // The caller must not take this for the daemon's answer to its own request.
+                (refusal, _) => return Err(refusal),
             }
         }
         let number = next_number(channel);
@@ -59,6 +59,7 @@ impl Calls {
         let waits = channel.control().call_waits();
         waits.store(1, Ordering::Relaxed);
         let reply = requests.send_blocking(channel, request, deadline).and_then(|()| {
+            drop(claim);
             wait_for_reply(channel, number, deadline)?;
             read_reply(channel, number)
         });

@@ -40,6 +40,7 @@ mod events;
 pub mod evs;
 mod fork;
 mod mutex;
+mod precedence;
 mod readiness;
 mod reassembly;
 mod receiver;

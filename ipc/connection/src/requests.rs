@@ -1,14 +1,15 @@
 //! The client's end of the request ring buffer, shared by all threads.
 
 use std::io::IoSlice;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use evensong_proto::{RecordHeader, Status, MAX_BODY};
-use evensong_shm::{futex_wait, signal, Area, Producer, Reach, Return};
+use evensong_shm::{futex_wait, signal, Area, Producer, Reach, Return, SENDS_ENDED};
 
 use crate::channel::{Channel, Deadline};
 use crate::mutex::CheckedMutex;
+use crate::precedence::Precedence;
 use crate::sys;
 
 /// Longest wait for free space before `CS_ERR_TRY_AGAIN`.
@@ -76,14 +77,13 @@ impl Writer {
 
 pub struct RequestQueue {
     writer: CheckedMutex<Writer>,
-    /// Whether a synchronous call is waiting for space. Other senders pause meanwhile, so that they do not starve it.
-    call_waiting: AtomicBool,
+    pub precedence: Precedence,
 }
 
 impl RequestQueue {
     pub fn new(area: Area) -> RequestQueue {
         let writer = Writer { producer: Producer::new(area, WARM), liveness_checked: sys::coarse_now() };
-        RequestQueue { writer: CheckedMutex::new(writer), call_waiting: AtomicBool::new(false) }
+        RequestQueue { writer: CheckedMutex::new(writer), precedence: Precedence::default() }
     }
 
     /// Sends a request that has no reply, waiting briefly for space. After `CS_ERR_TRY_AGAIN` the daemon has not seen
@@ -91,9 +91,10 @@ impl RequestQueue {
     #[inline(always)]
     pub fn send(&self, channel: &Channel, request: Request<'_>) -> Result<(), Status> {
         self.check_pause(channel)?;
-        if self.call_waiting.load(Ordering::Relaxed) || !self.try_send(channel, request)? {
+        if !self.precedence.admits(&request.header) || !self.try_send(channel, request)? {
             self.retry(channel, request.header, request.arguments, request.message)?;
         }
+        check_not_ended(channel)?;
         if channel.activity.note_message() {
             spin_for_event(channel);
         }
@@ -104,8 +105,9 @@ impl RequestQueue {
     #[inline(always)]
     pub fn send_now(&self, channel: &Channel, request: Request<'_>) -> Result<(), Status> {
         self.check_pause(channel)?;
-        let is_sent = !self.call_waiting.load(Ordering::Relaxed) && self.try_send(channel, request)?;
-        is_sent.then_some(()).ok_or(Status::TryAgain)
+        let is_sent = self.precedence.admits(&request.header) && self.try_send(channel, request)?;
+        is_sent.then_some(()).ok_or(Status::TryAgain)?;
+        check_not_ended(channel)
     }
 
     /// The slow path of `send`. It takes the request's fields separately, so that the fast path need not store the
@@ -131,7 +133,7 @@ impl RequestQueue {
             }
             wait_for_space(channel, left);
             let request = Request { header, arguments, message };
-            if !self.call_waiting.load(Ordering::Relaxed) && self.try_send(channel, request)? {
+            if self.precedence.admits(&request.header) && self.try_send(channel, request)? {
                 return Ok(());
             }
         }
@@ -139,23 +141,12 @@ impl RequestQueue {
 
     /// Sends the request of a synchronous call, waiting for space while the daemon is alive.
     pub fn send_blocking(&self, channel: &Channel, request: Request<'_>, deadline: Deadline) -> Result<(), Status> {
-        let result = loop {
-            match self.try_send(channel, request) {
-                Ok(false) => self.call_waiting.store(true, Ordering::Relaxed),
-                result => break result.map(drop),
-            }
+        while !self.try_send(channel, request)? {
             wait_for_space(channel, LIVENESS_INTERVAL);
-            if !channel.check_alive() {
-                break Err(Status::Library);
-            }
-            if let Err(status) = deadline.check() {
-                break Err(status);
-            }
-        };
-        if self.call_waiting.load(Ordering::Relaxed) {
-            self.call_waiting.store(false, Ordering::Relaxed);
+            channel.check_alive().then_some(()).ok_or(Status::Library)?;
+            deadline.check()?;
         }
-        result
+        Ok(())
     }
 
     /// Fails while the daemon accepts no messages, as when the client must first read its backlog of events.
@@ -210,6 +201,13 @@ impl RequestQueue {
         }
         Ok(true)
     }
+}
+
+/// Fails if a stopping daemon may have missed the message that was just published. The fence of that publication and
+/// one in the daemon ensure that either this check fails, or the daemon sees the message.
+#[inline(always)]
+fn check_not_ended(channel: &Channel) -> Result<(), Status> {
+    (channel.control().sends_paused().load(Ordering::Relaxed) != SENDS_ENDED).then_some(()).ok_or(Status::Library)
 }
 
 /// Whether waiting for free space is probably futile, because the daemon is waiting for this thread to dispatch. That

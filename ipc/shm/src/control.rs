@@ -11,6 +11,9 @@ use crate::memory::Memory;
 #[cfg(not(loom))]
 use crate::wakeup_bytes::WakeupBytes;
 
+/// The value of `sends_paused` once a stopping daemon has counted the messages that it leaves unsent.
+pub const SENDS_ENDED: u32 = 2;
+
 /// The control page of a [`Memory`].
 #[derive(Clone, Copy, Debug)]
 pub struct Control<'a>(pub &'a Memory);
@@ -49,7 +52,7 @@ words! {
     request_space_wanted = REQUEST_ROOM_WANTED;
     /// Requests: how many bytes of the ring buffer the client should use; 0 allows the whole ring buffer.
     request_quota = REQUEST_SHARE;
-    /// Requests: 1 while the client must not send messages.
+    /// Requests: 1 while the client must not send messages, or [`SENDS_ENDED`].
     sends_paused = SENDS_PAUSED;
     /// Events: where the daemon writes next.
     event_tail = EVENT_TAIL;

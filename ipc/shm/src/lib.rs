@@ -27,7 +27,7 @@ pub mod zero_copy;
 pub use body::Body;
 #[cfg(not(loom))]
 pub use call_slot::CallSlot;
-pub use control::Control;
+pub use control::{Control, SENDS_ENDED};
 pub use futex::{futex_wait, futex_wake, futex_wake_one};
 pub use held::{EventPosition, Held, ReadPosition};
 pub use memory::{Area, Memory};

@@ -68,8 +68,10 @@ pub struct NativeConnection {
     quota: u32,
     /// The largest quota with several nodes.
     quota_multi_node: u32,
-    /// Whether the daemon is stopping, and the library is too old to know that state. It is then told that it must
-    /// read its backlog before it sends.
+    /// Whether the daemon is stopping, and the library is too old to know that state.
+    ignores_stop: bool,
+    /// Whether such a library is told that it must read its backlog before it sends. That also makes its dispatch calls
+    /// wait, so only a client with a request during the stop is told so.
     feigns_backlog: bool,
 }
 
@@ -89,6 +91,7 @@ impl NativeConnection {
             load: Load::default(),
             quota: memory.requests().size(),
             quota_multi_node: if service == Service::Saf { QUOTA_SAF } else { QUOTA_MULTI_NODE },
+            ignores_stop: false,
             feigns_backlog: false,
             memory: Rc::new(memory),
         }
@@ -134,6 +137,7 @@ impl Connection for NativeConnection {
 
     fn consume_burst(&mut self, size: u32) {
         self.requests.consume_burst(size);
+        self.feigns_backlog = self.ignores_stop;
     }
 
     fn push_burst(&mut self, burst: &Burst<'_>) -> Result<bool, Fault> {
@@ -164,6 +168,7 @@ impl Connection for NativeConnection {
 
     fn consume(&mut self, backlog: &mut Backlog) -> Result<(), Fault> {
         self.requests.consume();
+        self.feigns_backlog = self.ignores_stop;
         let control = Control(&self.memory);
         if std::mem::take(&mut self.claimed) && Offer(control.offer_state()).complete(control.offer_waiting()) {
             futex_wake(control.offer_state());
@@ -192,7 +197,8 @@ impl Connection for NativeConnection {
 
     fn stop_accepting(&mut self) {
         self.requests.stop_accepting(&self.memory);
-        self.feigns_backlog = !self.memory.layout().has_posted_calls();
+        self.ignores_stop = !self.memory.layout().has_posted_calls();
+        self.feigns_backlog = self.ignores_stop && self.has_request();
     }
 
     fn queued_messages(&mut self) -> u64 {

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 use std::rc::Rc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{fence, AtomicU32, Ordering};
 use std::time::Instant;
 
 use evensong_proto::request::{self, BadRequest};
@@ -15,7 +15,7 @@ use evensong_proto::{
     is_later_call, reply, Payload, RecordHeader, Reply, ReplyBody, Request, Service, Status, LOAN_LEAST,
 };
 use evensong_shm::offer::Offer;
-use evensong_shm::{futex_wake, record_size, signal, Body, Consumer, Control, Memory, Record};
+use evensong_shm::{futex_wake, record_size, signal, Body, Consumer, Control, Memory, Record, SENDS_ENDED};
 
 use super::posted::PostedCalls;
 use crate::ipc::burst;
@@ -189,15 +189,20 @@ impl RequestQueue {
     /// Pauses the client's sends for good.
     pub fn stop_accepting(&mut self, memory: &Memory) {
         self.is_stopping = true;
-        self.publish_pause(memory);
+        Control(memory).sends_paused().store(1, Ordering::SeqCst);
     }
 
+    /// A stop's pause never ends, so later refusals change nothing.
     fn publish_pause(&self, memory: &Memory) {
-        Control(memory).sends_paused().store((self.has_refused || self.is_stopping).into(), Ordering::SeqCst);
+        if !self.is_stopping {
+            Control(memory).sends_paused().store(self.has_refused.into(), Ordering::SeqCst);
+        }
     }
 
-    /// Counts the queued messages, up to the first invalid record.
+    /// Counts the queued messages, up to the first invalid record. A send that ends too late to be counted fails.
     pub fn queued_messages(&self, memory: &Memory) -> u64 {
+        Control(memory).sends_paused().store(SENDS_ENDED, Ordering::Relaxed);
+        fence(Ordering::SeqCst);
         let tail = AtomicU32::new(Control(memory).request_tail().load(Ordering::Acquire));
         let mut ahead = self.consumer.clone();
         let records = std::iter::from_fn(|| ahead.peek(memory, &tail).ok()?.inspect(|record| ahead.advance(record)));

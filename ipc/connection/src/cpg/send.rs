@@ -98,6 +98,7 @@ fn send_fragments(
 ) -> Result<(), Status> {
     let _exclusive = connection.lock_checked(&connection.fragmenting).ok_or(Status::TryAgain)?;
     connection.requests.check_pause(&connection.channel)?;
+    let _claim = connection.requests.precedence.claim();
     let mut fragments = Fragments { parts: message, offset: 0, limit: connection.max_atomic() as usize }.peekable();
     let mut part = Part::First;
     while let Some(fragment) = fragments.next() {
