@@ -426,7 +426,7 @@ static void saved(void)
 	loss_answer = EVENSONG_LOSS_STOP;
 	OK(evensong_replica_initialize(&handle, "calls", &options));
 	FAILS(evensong_replica_wait_ready(handle, -1), CS_ERR_FAILED_OPERATION, "may lack the latest updates");
-	CHECK(strstr(evensong_replica_last_error(), "the loss callback"));
+	CHECK(strstr(evensong_replica_last_error(), "the loss callback") != NULL);
 	CHECK(loss_kind == EVENSONG_LOSS_KIND_RESTARTS);
 	OK(evensong_replica_save(handle, -1, save_version, &number));
 	OK(evensong_replica_finalize(handle));

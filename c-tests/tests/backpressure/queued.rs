@@ -30,7 +30,7 @@ pub fn program(lab: &Lab, node: usize) -> Program {
 }
 
 pub fn with_corosyncs_library(lab: &Lab, node: usize) -> Program {
-    built(lab, node, Against::System).env_remove("LD_LIBRARY_PATH")
+    built(lab, node, Against::System).env_remove("LD_LIBRARY_PATH").corosync_peer()
 }
 
 fn built(lab: &Lab, node: usize, against: Against) -> Program {
