@@ -99,8 +99,15 @@ impl Holds {
 
     /// The bytes that all local senders together have sent in spite of a blocker. They are counted together because a
     /// limit per sender would not bound a series of short-lived senders.
-    pub fn overdrawn(&mut self, blocker: &Blocker) -> &mut u64 {
-        self.overdrawn.entry((blocker.group, blocker.serial)).or_default()
+    pub fn overdrawn(&self, blocker: &Blocker) -> u64 {
+        self.overdrawn.get(&(blocker.group, blocker.serial)).copied().unwrap_or(0)
+    }
+
+    /// Adds to [`Holds::overdrawn`], unless the blocker's hold has ended meanwhile.
+    pub fn overdraw(&mut self, blocker: &Blocker, bytes: u64) {
+        if self.by_group.get(&blocker.group).is_some_and(|first| first.serial == blocker.serial) {
+            *self.overdrawn.entry((blocker.group, blocker.serial)).or_default() += bytes;
+        }
     }
 
     /// The holds of a node.

@@ -299,14 +299,14 @@ impl Flow {
         self.on_blocked(id, Some(blocker), node);
         let cost = node.cost(id, request);
         let decision = match behind {
-            _ if *self.holds.overdrawn(&blocker) >= self.limits.slack => {
+            _ if self.holds.overdrawn(&blocker) >= self.limits.slack => {
                 self.obstructed(id, request, Wait::Blocked, Behind::Nothing, node)
             }
             Behind::Departure => self.take_turn(id, request, cost, || behind, node),
             _ => self.obstructed(id, request, Wait::Blocked, behind, node),
         };
         if decision == Decision::Accept {
-            *self.holds.overdrawn(&blocker) += cost;
+            self.holds.overdraw(&blocker, cost);
         }
         decision
     }
