@@ -40,13 +40,13 @@ impl Snapshot {
         Some(Snapshot { original, copy, len })
     }
 
-    /// Replaces the original pages with the copy.
+    /// Replaces the shared pages with the copy.
     ///
     /// # Safety
     /// They are still mapped, and nothing relies on their being shared.
     unsafe fn install(self) {
         let flags = libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED;
-        // SAFETY: `self` owns the copy, and the caller gives up the original pages.
+        // SAFETY: `self` owns the copy, and the caller gives up the shared pages.
         if unsafe { libc::mremap(self.copy, self.len, self.len, flags, self.original) } != libc::MAP_FAILED {
             // The copy has moved, so there is nothing left to unmap.
             let _moved = ManuallyDrop::new(self);
