@@ -19,9 +19,17 @@ enum { OLD_CALLS, OLD_EVENTS };
 static int old_sockets[2];
 static evs_callbacks_t old_callbacks;
 
+/* The alarm that ends a run can cut even a call with MSG_WAITALL short. */
 static int old_receive(int fd, void *into, size_t len)
 {
-	return len == 0 || recv(fd, into, len, MSG_WAITALL) == (ssize_t)len;
+	for (size_t done = 0; done < len;) {
+		ssize_t count = recv(fd, (char *)into + done, len - done, MSG_WAITALL);
+
+		if (count == 0 || (count < 0 && errno != EINTR))
+			return 0;
+		done += count > 0 ? (size_t)count : 0;
+	}
+	return 1;
 }
 
 /* Sends a request, whose first field is its size, and a payload. Reads a reply that starts with a header. */
