@@ -13,6 +13,7 @@
  *    -p MICROSECONDS  the pause before each round
  *    -r RATE          starts this many rounds per second, and does not wait for their delivery. The intervals vary by
  *                     a tenth, so that sending is not synchronized with the token.
+ *    -x               with -r, starts the rounds at random times, as a Poisson process
  *    -y MICROSECONDS  the sleep after CS_ERR_TRY_AGAIN
  *    -c ROUNDS        the least number of rounds, even if they take longer than -t
  *    -e               sends until all other senders have finished, instead of for -t
@@ -46,7 +47,7 @@ static struct cpg_name group;
 static uint64_t members = 1, senders = 1, round_length = 1, least_rounds = 1, window;
 static double pause_seconds, rate;
 static long retry_microseconds = 200;
-static int outlasts_others;
+static int outlasts_others, is_random;
 static cpg_guarantee_t guarantee = CPG_TYPE_AGREED;
 
 static cpg_handle_t handle;
@@ -163,6 +164,18 @@ static uint64_t send_round(enum kind last, double end)
 	}
 }
 
+/* The time between two rounds of -r. In the random case, each hundredth of the mean starts one with 1 % probability. */
+static double interval(void)
+{
+	int hundredths = 1;
+
+	if (!is_random)
+		return (0.9 + 0.2 * drand48()) / rate;
+	while (drand48() >= 0.01)
+		hundredths++;
+	return hundredths / (100 * rate);
+}
+
 /* Sends rounds for `seconds`. `last` is the kind of each round's last message. */
 static void send_rounds(enum kind last, double seconds)
 {
@@ -172,7 +185,7 @@ static void send_rounds(enum kind last, double seconds)
 	do {
 		uint64_t answers = foreign_rounds, count;
 
-		next = rate > 0 ? next + (0.9 + 0.2 * drand48()) / rate : bench_now() + pause_seconds;
+		next = rate > 0 ? next + interval() : bench_now() + pause_seconds;
 		dispatch_until(next);
 		if (is_measured)
 			record(&started, bench_now());
@@ -277,6 +290,9 @@ static int own_option(const struct bench_options *parsed, int option, const char
 	case 'e':
 		outlasts_others = 1;
 		return 1;
+	case 'x':
+		is_random = 1;
+		return 1;
 	case 'a':
 		guarantee = CPG_TYPE_SAFE;
 		return 1;
@@ -287,14 +303,14 @@ static int own_option(const struct bench_options *parsed, int option, const char
 
 int main(int argc, char **argv)
 {
-	bench_options(&options, argc, argv, "classic", "m:g:n:k:b:w:c:p:r:y:ea", own_option);
+	bench_options(&options, argc, argv, "classic", "m:g:n:k:b:w:c:p:r:y:exa", own_option);
 	if (group.length == 0 || options.sizes[0] == 0)
 		bench_fail(&options, "-g must name a group, and -s must be at least 1");
 	buffer = calloc(1, options.sizes[0]);
 	if (buffer == NULL)
 		bench_fail(&options, "no memory");
-	srand48((long)(bench_now() * 1e3));
 	join();
+	srand48((long)(bench_now() * 1e3) * NODE_MAX + (long)own_node);
 	if (mode == ANSWER) {
 		answer();
 	} else if (mode != LISTEN) {

@@ -1,6 +1,6 @@
 //! One case of the `everyday` section: what its clients do, what it reports, and the network's limit for that.
 
-use super::links::capacity;
+use super::links::Network;
 use super::trace::{percentile, Trace};
 
 /// The node that sends, and the node that answers or sends beside it. Neither is the ring's representative, which
@@ -27,7 +27,9 @@ pub enum Pattern {
     FloodBesideLight(u32),
     /// Keeps this many messages outstanding, and reports MB/s.
     Window(usize),
-    /// The same as part of a sweep over sizes, which reports messages per second.
+    /// The same on every node, and reports their total.
+    Windows(usize),
+    /// One `Window` as part of a sweep over sizes, which reports messages per second.
     Sweep(usize),
     /// Sends this many messages per second, and reports the packets on the network.
     Packets(u32),
@@ -35,12 +37,17 @@ pub enum Pattern {
     Light(u32),
     /// The same, while another node is a `Writer`.
     LightBesideWriter(u32),
+    /// Every node sends this many messages per second at random times. Reports the time until a message has reached
+    /// all nodes, and the packets on the network.
+    Scattered(u32),
     /// Sends this many safe messages per second, and reports the time until the sender receives each.
     Safe(u32),
     /// Pauses, sends a message and waits for it, repeatedly.
     Writer,
     /// The same on every node.
     Writers,
+    /// The same on one node of each site.
+    SiteWriters,
     /// Pauses, sends a message and waits for another node's answer, repeatedly.
     Request,
 }
@@ -58,7 +65,7 @@ pub struct Case {
     pub nodes: usize,
     /// The one-way delay.
     pub delay_ms: f64,
-    pub loss_percent: u32,
+    pub network: Network,
     pub pattern: Pattern,
     /// The bytes of each message.
     pub size: usize,
@@ -89,6 +96,7 @@ impl Case {
         let light = |rate| (OTHER, format!("-m send -r {rate} -e {steady}"));
         let (flood, write) = (send(format!("-b 0 {steady}")), send(format!("-p {pause} {steady}")));
         let transfer = |bytes: usize, options| vec![send(format!("-b {} {options}", bytes.div_ceil(size)))];
+        let everywhere = |(_, options): (usize, String)| (1..=self.nodes).map(|node| (node, options.clone())).collect();
         match self.pattern {
             Pattern::Transfer(bytes) => transfer(bytes, format!("-p {pause} -t {seconds} -c {IDLE_ROUNDS}")),
             Pattern::FirstTransfer(bytes) => transfer(bytes, format!("-p {pause} -t 0.001")),
@@ -96,12 +104,15 @@ impl Case {
             Pattern::Flood => vec![flood],
             Pattern::FloodBesideLight(rate) => vec![flood, light(rate)],
             Pattern::Window(count) | Pattern::Sweep(count) => vec![send(format!("-b 0 -w {count} {steady}"))],
+            Pattern::Windows(count) => everywhere(send(format!("-b 0 -w {count} {steady}"))),
+            Pattern::Scattered(rate) => everywhere(send(format!("-x -r {rate} -t {seconds}"))),
             Pattern::Packets(rate) => vec![send(format!("-r {rate} -t {seconds}"))],
             Pattern::Light(rate) => vec![send(format!("-r {rate} {steady}"))],
             Pattern::LightBesideWriter(rate) => vec![write, light(rate)],
             Pattern::Safe(rate) => vec![send(format!("-a -r {rate} {steady}"))],
             Pattern::Writer => vec![write],
-            Pattern::Writers => (1..=self.nodes).map(|node| (node, write.1.clone())).collect(),
+            Pattern::Writers => everywhere(write),
+            Pattern::SiteWriters => vec![(self.nodes, write.1.clone()), write],
             Pattern::Request => vec![
                 (SENDER, format!("-m ask -s {size} -p {pause} -t {seconds} -c {IDLE_ROUNDS}")),
                 (OTHER, format!("-m answer -s {size}")),
@@ -112,32 +123,38 @@ impl Case {
     /// The case's results, in the order of [`Case::values`].
     ///
     /// Each has the network's limit, which no protocol can exceed. With the one-way delay *d*:
-    /// - A rate is at most the payload of one link, 114 MB/s. Nodes can relay, so the sender need send only one copy.
+    /// - A rate is at most the payload of one link, 114 MB/s at 1 Gbit/s. Nodes can relay, so the sender need send only
+    ///   one copy. If all *n* nodes send, each receives only the others' part, which allows *n* / (*n* - 1) times that.
     /// - Data reaches all nodes after its time on one link and *d*.
     /// - An answer, or the confirmation of a safe message, takes 2 *d*.
     /// - A lone writer needs no other node to order its message, so only its pause and the link limit it. Writers on
-    ///   all nodes each also wait for 2 *d*.
+    ///   several nodes each also wait for 2 *d*.
     /// - A message costs one packet to each other node, and one acknowledgement from each.
     pub fn metrics(&self) -> Vec<Metric> {
         let metric = |unit, is_rate, limit| Metric { suffix: "", unit, is_rate, limit, gain: self.gain };
-        let on_link_ms = |bytes: usize| bytes as f64 / capacity() * 1e3;
+        let (capacity, nodes) = (self.network.capacity(), self.nodes as f64);
+        let on_link_ms = |bytes: usize| bytes as f64 / capacity * 1e3;
         let (time, messages) = (|limit| metric("ms", false, limit), |limit| metric("msg/s", true, limit));
-        let (bulk, delay) = (metric("MB/s", true, capacity() / 1e6), self.delay_ms);
+        let (bulk, delay) = (metric("MB/s", true, capacity / 1e6), self.delay_ms);
         let cycle = self.pause_ms.max(on_link_ms(self.size));
         let p99 = Metric { suffix: ", p99 of the light sender", ..time(delay) };
+        let packets = metric("packets", false, 2.0 * (nodes - 1.0));
         match self.pattern {
             Pattern::Transfer(bytes) | Pattern::FirstTransfer(bytes) => vec![time(on_link_ms(bytes) + delay)],
             Pattern::Backoff(_) | Pattern::Flood | Pattern::Window(_) => vec![bulk],
             Pattern::FloodBesideLight(_) => vec![bulk, Metric { gain: Some(Gain { floor: 1.0, aim: 1.0 }), ..p99 }],
-            Pattern::Sweep(_) => vec![messages(capacity() / self.size as f64)],
-            Pattern::Packets(_) => vec![metric("packets", false, 2.0 * (self.nodes - 1) as f64)],
+            Pattern::Sweep(_) => vec![messages(capacity / self.size as f64)],
+            Pattern::Windows(_) => vec![Metric { limit: bulk.limit * nodes / (nodes - 1.0), ..bulk }],
+            Pattern::Packets(_) => vec![packets],
+            Pattern::Scattered(_) => vec![time(delay), Metric { suffix: ", packets per message", ..packets }],
             Pattern::Light(_) => vec![time(delay)],
             Pattern::LightBesideWriter(_) => {
                 vec![time(delay), p99, Metric { suffix: ", rate of the writer", ..messages(1e3 / cycle) }]
             }
             Pattern::Safe(_) | Pattern::Request => vec![time(2.0 * delay)],
             Pattern::Writer => vec![messages(1e3 / cycle)],
-            Pattern::Writers => vec![messages(self.nodes as f64 * 1e3 / (cycle + 2.0 * delay))],
+            Pattern::Writers => vec![messages(nodes * 1e3 / (cycle + 2.0 * delay))],
+            Pattern::SiteWriters => vec![messages(2.0 * 1e3 / (cycle + 2.0 * delay))],
         }
     }
 
@@ -153,13 +170,19 @@ impl Case {
             }
             Pattern::Backoff(_) | Pattern::Flood | Pattern::Window(_) => vec![megabytes()],
             Pattern::FloodBesideLight(_) => vec![megabytes(), other(99)],
+            Pattern::Windows(_) => vec![trace.total_rate() * self.size as f64 / 1e6],
+            Pattern::Scattered(_) => {
+                let times = Vec::from_iter((1..=self.nodes).flat_map(|node| trace.times_to_all(node)));
+                let per_message = packets as f64 / (times.len() as f64 + 1.0);
+                vec![ms(times, 50), per_message]
+            }
             Pattern::Sweep(_) => vec![trace.rate(SENDER, 0.0)],
             // The members' joins, which come at the same time, cost about as much as one more message.
             Pattern::Packets(_) => vec![packets as f64 / (trace.messages(SENDER) + 1.0)],
             Pattern::LightBesideWriter(_) => vec![other(50), other(99), writes(SENDER)],
             Pattern::Safe(_) => vec![ms(trace.round_trips(SENDER, SENDER), 50)],
             Pattern::Writer => vec![writes(SENDER)],
-            Pattern::Writers => vec![(1..=self.nodes).map(writes).sum()],
+            Pattern::Writers | Pattern::SiteWriters => vec![(1..=self.nodes).map(writes).sum()],
             Pattern::Request => vec![ms(trace.round_trips(SENDER, OTHER), 50)],
         }
     }

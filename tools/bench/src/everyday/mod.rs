@@ -1,5 +1,5 @@
-//! The `everyday` section: the traffic of real programs, on encrypted knet with default timers and links of 1 Gbit/s
-//! that have a delay. Each row also has the network's limit, which [`Case::metrics`] derives.
+//! The `everyday` section: the traffic of real programs, on encrypted knet with default timers and links that have a
+//! delay and a limited rate. Each row also has the network's limit, which [`Case::metrics`] derives.
 
 mod case;
 mod links;
@@ -23,7 +23,7 @@ pub const SPEC: Spec = Spec {
     title: "Everyday traffic on encrypted knet, with delay and links of 1 Gbit/s",
     programs: &["cpgpattern"],
     needs: &[Need::Namespaces],
-    run_plans: [RunPlan(1, 0.1, 4.0), RunPlan(1, 0.8, 120.0), RunPlan(5, 2.0, 1100.0), RunPlan(5, 3.0, 1500.0)],
+    run_plans: [RunPlan(1, 0.1, 4.0), RunPlan(1, 0.8, 220.0), RunPlan(5, 2.0, 1700.0), RunPlan(5, 3.0, 2200.0)],
     all_cases_by_default: true,
     axis: None,
     measure,
@@ -35,7 +35,7 @@ const SWEEP_SHARE: f64 = 0.4;
 const WORST_SIZE: Goal = Goal::RatioAtLeast { must: 1.3, aim: 3.0 };
 
 fn share_a_cluster(one: &Case, other: &Case) -> bool {
-    (one.nodes, one.loss_percent) == (other.nodes, other.loss_percent)
+    (one.nodes, one.network) == (other.nodes, other.network)
 }
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
@@ -69,7 +69,10 @@ fn measure_cluster(session: &Session, cases: &[Case], extent: Extent, report: &m
     let results = Vec::from_iter(cases.iter().zip(rows));
     for results in results.chunk_by(|(one, _), (other, _)| one.delay_ms == other.delay_ms) {
         for (case, rows) in results {
-            rows.iter().zip(case.metrics()).for_each(|(row, metric)| session.add(row.clone(), goal(&metric), report));
+            for (row, metric) in rows.iter().zip(case.metrics()) {
+                let goal = if metric.gain.is_some() { goal(&metric) } else { goal_of_several_senders(case, results) };
+                session.add(row.clone(), goal, report);
+            }
         }
         let sweep = results.iter().filter(|(case, _)| matches!(case.pattern, Pattern::Sweep(_)));
         if let Some(row) = worst_size(&Vec::from_iter(sweep.map(|(_, rows)| &rows[0]))) {
@@ -95,6 +98,15 @@ fn goal(metric: &Metric) -> Goal {
         Some(Gain { floor, aim }) if metric.is_rate => Goal::RatioAtLeast { must: floor, aim },
         Some(Gain { floor, aim }) => Goal::RatioAtMost { must: inverse(floor), aim: inverse(aim) },
     }
+}
+
+/// Several senders together must carry as much as one does alone on the same cluster, if that was measured.
+fn goal_of_several_senders(case: &Case, cluster: &[(&Case, Vec<Row>)]) -> Goal {
+    let Pattern::Windows(count) = case.pattern else { return Goal::None };
+    let alone = cluster.iter().find(|(other, _)| other.pattern == Pattern::Window(count));
+    alone
+        .and_then(|(_, rows)| rows[0].ours.median)
+        .map_or(Goal::None, |rate| Goal::ValueAtLeast((rate * 10.0).round() / 10.0))
 }
 
 /// The row of a sweep with the lowest ratio to corosync, if all sizes have a ratio.

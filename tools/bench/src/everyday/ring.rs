@@ -8,7 +8,7 @@ use evensong_lab::lab::{Config, Lab, Switch};
 use evensong_lab::Running;
 
 use super::case::Case;
-use super::links::Uplinks;
+use super::links::{Links, Network};
 use super::trace::{Member, Trace};
 use crate::knet::ENCRYPTED;
 use crate::session::Session;
@@ -50,9 +50,9 @@ impl<'a> Ring<'a> {
             if session.realtime {
                 ring.switch.run_above(lab.nodes())?;
             }
-            if case.loss_percent > 0 {
+            if case.network.loss_percent > 0 {
                 lab.disable_gso();
-                (1..=case.nodes).for_each(|node| lab.loss(node, case.loss_percent));
+                (1..=case.nodes).for_each(|node| lab.loss(node, case.network.loss_percent));
             }
         }
         Ok(rings)
@@ -62,10 +62,14 @@ impl<'a> Ring<'a> {
         let lab = Lab::build(case.nodes, 1500)?;
         lab.configure(if session.realtime { config.clone().realtime() } else { config.clone() });
         lab.pin_neighbours();
+        if case.network.mbit < Network::GIGABIT.mbit {
+            // The switch forwards a batch as a whole, which would add milliseconds to each hop of relayed frames.
+            lab.disable_gso();
+        }
         let delay_ns = Arc::new(AtomicU64::new(nanoseconds(case)));
-        let (mut uplinks, delay) = (Uplinks::new(case.nodes, Instant::now()), delay_ns.clone());
+        let (mut links, delay) = (Links::new(case.nodes, case.network, Instant::now()), delay_ns.clone());
         let switch = lab.insert_switch(move |packet, sent| {
-            Some(uplinks.carry(packet, sent, Duration::from_nanos(delay.load(Ordering::Relaxed))))
+            links.carry(packet, sent, Duration::from_nanos(delay.load(Ordering::Relaxed)))
         });
         if session.realtime {
             // The daemons measure the path while they start, so the delay must be exact from the beginning.

@@ -62,6 +62,13 @@ impl Trace {
             _ => 0.0,
         }
     }
+
+    /// The messages per second of all senders, from the first one's start until all nodes had received everything.
+    pub fn total_rate(&self) -> f64 {
+        let start = self.0.iter().flat_map(|member| &member.started).copied().fold(f64::INFINITY, f64::min);
+        let end = self.0.iter().flat_map(|member| member.delivered.values().flatten()).copied().fold(start, f64::max);
+        self.0.iter().map(|member| member.messages as f64).sum::<f64>() / (end - start)
+    }
 }
 
 /// The least of the values that is not exceeded by more than `100 - percent` percent of them.
@@ -86,6 +93,7 @@ mod tests {
         assert_eq!(trace.times_to_all(1), [2.0, 3.0]);
         assert_eq!([trace.round_trips(1, 1), trace.round_trips(1, 2)], [[1.0, 3.0], [3.0, 5.0]]);
         assert_eq!([trace.rate(1, 3.0), trace.rate(2, 3.0)], [2.0, 0.0]);
+        assert_eq!(trace.total_rate(), 20.0 / 9.0);
     }
 
     #[test]
