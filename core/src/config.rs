@@ -116,6 +116,8 @@ pub struct TotemConfig {
     pub max_messages: u32,
     /// The upper bounds that replace `window_size` and `max_messages` if all members have congestion control.
     pub adaptive_max: (u32, u32),
+    /// Replaces the limit for a visit on a path with a long delay, where one sender needs the whole window.
+    pub long_visit_max: u32,
     /// Whether the representative refrains from holding the token while frames are being retransmitted.
     pub cancel_hold_on_retransmit: bool,
     /// The token counts as lost if neither it nor a multicast arrives for this long. `None` disables this timeout.
@@ -255,6 +257,7 @@ impl TotemConfig {
             window_size: or(options.window_size, WINDOW_SIZE),
             max_messages: or(options.max_messages, MAX_MESSAGES),
             adaptive_max: (or(options.window_size, ADAPTIVE_MAX.0), or(options.max_messages, ADAPTIVE_MAX.1)),
+            long_visit_max: or(options.max_messages, ADAPTIVE_MAX.0),
             cancel_hold_on_retransmit: options.cancel_token_hold_on_retransmit.unwrap_or(false),
             heartbeat: heartbeat.map(ms),
             failure: options.fast_membership.unwrap_or(true).then_some(failure),

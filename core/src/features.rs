@@ -13,6 +13,8 @@ pub struct RingFeatures {
     pub relay: bool,
     /// Whether the token waits at a sender instead of the representative.
     pub sender_hold: bool,
+    /// Whether the token may travel ahead of a visit's frames.
+    pub overlap: bool,
     /// Whether some other member obeys backpressure messages.
     pub peer_obeys_backpressure: bool,
     /// Whether some other member ignores backpressure messages, as corosync does.

@@ -8,7 +8,9 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use crate::features::RingFeatures;
 use crate::output::{Salt, SessionStep};
-use crate::service::capability::{Capability, BACKPRESSURE, COMPACT_CPG, CONGESTION_CONTROL, RELAY, SENDER_HOLD};
+use crate::service::capability::{
+    Capability, BACKPRESSURE, COMPACT_CPG, CONGESTION_CONTROL, OVERLAP, RELAY, SENDER_HOLD,
+};
 
 /// Collects the members' announcements during service synchronization.
 #[derive(Debug, Default)]
@@ -88,6 +90,7 @@ impl Negotiation {
             adaptive_window: self.members.iter().map(window).min().flatten(),
             relay: self.members.len() > 2 && self.members.iter().all(|node| self.supports(*node, RELAY)),
             sender_hold: self.members.iter().all(|node| self.supports(*node, SENDER_HOLD)),
+            overlap: self.members.iter().all(|node| self.supports(*node, OVERLAP)),
             peer_obeys_backpressure: peers().any(|node| self.supports(*node, BACKPRESSURE)),
             peer_ignores_backpressure: peers().any(|node| !self.supports(*node, BACKPRESSURE)),
         };

@@ -240,6 +240,7 @@ pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
             | capability::CONGESTION_CONTROL
             | capability::COMPACT_CPG
             | capability::SENDER_HOLD
+            | capability::OVERLAP
             | if relays { capability::RELAY } else { 0 }
             | if has_planned { capability::PLANNED_RING } else { 0 },
         ring: shared.negotiation.ring(),

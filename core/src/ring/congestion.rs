@@ -24,7 +24,7 @@ pub use self::adaptive::AdaptiveWindow;
 pub use self::budget::{Budget, FRAME_MIN};
 pub use self::overflow::Loss;
 pub use self::path::Path;
-pub use self::rotation::{Rotation, RotationLoad};
+pub use self::rotation::{Rotation, RotationLoad, LARGE_VISIT};
 use crate::config::{MAX_MESSAGES, WINDOW_SIZE};
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
@@ -139,12 +139,12 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// Limits a visit to the frames that a link transmits within `time` at `FALLBACK_RATE`, since queued frames cannot
-    /// be recalled. Only one visit needs to be considered, because the next node sees the delay before it sends. A
-    /// visit of up to `usual` bytes is also allowed if it is transmitted within `longest`. This limit never lowers a
-    /// visit below corosync's default of `MAX_MESSAGES` frames.
-    pub fn draining_within(self, time: Span, usual: u64, longest: Span) -> Bounds {
-        let bytes = |time: Span| scale(FALLBACK_RATE, time.0, 1_000_000_000) / self.receivers.max(1);
+    /// Limits a visit to the frames of which a link transmits this number of `copies` within `time` at `FALLBACK_RATE`,
+    /// since queued frames cannot be recalled. Only one visit needs to be considered, because the next node sees the
+    /// delay before it sends. A visit of up to `usual` bytes is also allowed if it is transmitted within `longest`.
+    /// This limit never lowers a visit below corosync's default of `MAX_MESSAGES` frames.
+    pub fn draining_within(self, copies: u64, time: Span, usual: u64, longest: Span) -> Bounds {
+        let bytes = |time: Span| scale(FALLBACK_RATE, time.0, 1_000_000_000) / copies.max(1);
         let drains = bytes(time).max(usual.min(bytes(longest))) / self.frame;
         let visit = drains.max(MAX_MESSAGES.into()).min(self.visit.min(self.window).into()).max(1) as u32;
         Bounds { visit, window: self.window.max(1), ..self }

@@ -19,6 +19,7 @@ mod notices;
 pub mod number;
 mod ordering;
 mod outbox;
+mod overlap;
 mod queue;
 mod rate_limit;
 mod relay;
@@ -399,8 +400,13 @@ impl<M> Ring<M> {
     fn prepare_ring(&mut self, members: usize) {
         self.stop_token();
         // The new members have not announced these features yet.
-        self.env.features =
-            RingFeatures { adaptive_window: None, relay: false, sender_hold: false, ..self.env.features };
+        self.env.features = RingFeatures {
+            adaptive_window: None,
+            relay: false,
+            sender_hold: false,
+            overlap: false,
+            ..self.env.features
+        };
         self.sender.reset(members == 1, &self.env);
         self.policy.reset(members, &self.env);
         self.configure(false);
@@ -452,11 +458,16 @@ impl<M> Ring<M> {
         let took = took.map(|took| took - own_hold);
         let rotation = took.map(|took| Rotation { took, hold, rested: rested.min(took), loss, ..Rotation::default() });
         self.policy.on_requests(token, self.ordering.stable());
-        let received = self.ordering.received_after(self.policy.arrived_seq());
+        let received = |frames| self.ordering.received(frames);
         if let Some((took, lossless)) = took.zip(self.policy.on_rotation(token, rotation, received, env)) {
             self.sender.on_loaded_rotation(took, lossless && !self.hold.is_idle());
         }
-        self.policy.exchange_feedback(token, self.ordering.missing(), self.membership.view(), env);
+        self.policy.exchange_feedback(
+            token,
+            self.ordering.missing(self.policy.has_overlapped()),
+            self.membership.view(),
+            env,
+        );
         if let Some((_, payload)) = self.policy.budget(env) {
             self.outbox.regular.resize(payload);
         }
@@ -476,6 +487,7 @@ impl<M> Ring<M> {
         let budget = self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
         let limit = Sent { frames, bytes: if self.outbox.regular.is_empty() { budget } else { budget / 2 } };
         let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
+        let first_new = outputs.len();
         self.send_new(&mut token, frames, resent, outputs);
 
         let (env, sent, queue) = (&self.env, self.policy.sent().frames, &mut self.outbox.regular);
@@ -515,7 +527,11 @@ impl<M> Ring<M> {
         };
         self.deferral.pace(self.detector.is_stalled(), sent, self.membership.view().members.len(), env);
         let token = self.hold.keep(token, visit, self.membership.view(), env);
+        let overtakes = token.as_ref().is_some_and(|token| token.overlaps);
         self.end_visit(token, outputs);
+        if overtakes {
+            outputs.make_contiguous()[first_new..].rotate_right(1);
+        }
     }
 
     /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns how many it sent.

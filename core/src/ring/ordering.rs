@@ -28,6 +28,7 @@ use super::env::{send, successor, Env, Outputs, View, ALL};
 use super::mutation::Mutation;
 use super::notices::Evidence;
 use super::outbox::Outbox;
+use super::overlap::Frames;
 use crate::pack::Packed;
 use crate::run::Run;
 use crate::seq::Seq;
@@ -145,8 +146,8 @@ impl<M> Ordering<M> {
         }
     }
 
-    /// The fast path: if no earlier frame is missing, stores consecutive agreed frames of one member, from index `at`
-    /// of the batch on, as one entry. Returns how many it stored, or `None` if the fast path does not apply.
+    /// The fast path: stores consecutive new agreed frames of one member, from index `at` of the batch on, as one
+    /// entry. Returns how many it stored, or `None` if the fast path does not apply.
     pub fn receive_run(
         &mut self,
         run: &Run,
@@ -161,15 +162,15 @@ impl<M> Ordering<M> {
         let first = run.frame(at);
         let order = FrameHeader::decode(first).ok().filter(|header| header.kind == FrameType::Mcast)?.order;
         let mcast = Mcast::decode(first, order).ok()?;
-        let is_next = mcast.seq == self.window.my_aru().next() && self.window.my_aru() == self.window.high();
         let of_peer = mcast.ring == view.ring && mcast.from != env.me && view.members.contains(&mcast.from);
-        if !of_peer || ![ORDINARY, RELAYED].contains(&mcast.encapsulated) || mcast.guarantee == SAFE || !is_next {
+        if !of_peer || ![ORDINARY, RELAYED].contains(&mcast.encapsulated) || mcast.guarantee == SAFE {
             return None;
         }
         let follows = |(nth, frame): &(usize, &[u8])| {
             frame::follows(first, frame, order, *nth as u32) && Packed::decode(&frame[MCAST_HEADER..], order).is_ok()
         };
-        let count = (at..run.len()).map(|at| run.frame(at)).enumerate().take_while(follows).count();
+        let frames = (at..run.len()).take(self.window.free_from(mcast.seq) as usize).map(|at| run.frame(at));
+        let count = frames.enumerate().take_while(follows).count();
         let part = (count > 0).then(|| run.part(at..at + count))?;
         if let Some(to) = next_hop(mcast, view, env) {
             self.forwarder.push(to, part.clone(), env, outputs);
@@ -213,9 +214,10 @@ impl<M> Ordering<M> {
         loss
     }
 
-    /// The number of frames that were missing at the last `count_missing`.
-    pub fn missing(&self) -> usize {
-        self.missing.len()
+    /// The number of frames that were missing at the last `count_missing`. If the token `overtakes` frames on purpose,
+    /// they count only from the second visit on.
+    pub fn missing(&self, overtakes: bool) -> usize {
+        self.missing.iter().filter(|(_, visits)| *visits > u32::from(overtakes)).count()
     }
 
     /// Whether a frame is missing although none was at the last visit, so that the token does not show the loss yet.
@@ -236,9 +238,10 @@ impl<M> Ordering<M> {
         Reach { received: self.aru(), deliverable: self.live().due() }
     }
 
-    /// Origin, frames and bytes of the entries after `seq`, newest first.
-    pub fn received_after(&self, seq: Seq) -> impl Iterator<Item = (NodeId, u32, u64)> + '_ {
-        let entries = self.live().entries().rev().take_while(move |entry| seq.is_before(entry.first));
+    /// Origin, frames and bytes of the entries that begin within `frames`, newest first.
+    pub fn received(&self, Frames { since, until }: Frames) -> impl Iterator<Item = (NodeId, u32, u64)> + '_ {
+        let entries = self.live().entries().rev().skip_while(move |entry| until.is_before(entry.first));
+        let entries = entries.take_while(move |entry| since.is_before(entry.first));
         entries.map(|entry| (entry.origin, entry.frames, entry.content.size()))
     }
 

@@ -19,12 +19,10 @@
 //! The choice is a flag in the token. It is the same for all members, because they share one window. All members
 //! measure, so that each knows the direct rate if it becomes a heavy sender later.
 
-use super::congestion::{Rotation, DELAY_TARGET};
+use super::congestion::{Rotation, DELAY_TARGET, LARGE_VISIT};
 use crate::time::{Instant, Span};
 use crate::wire::token::RTR_MAX;
 
-/// A visit with at least this many frames is *large*. Such a visit is relayed while relaying is on.
-pub const LARGE_VISIT: u32 = 3;
 /// A rate is measured over this many consecutive delayed rotations with a large visit.
 const SAMPLE_ROTATIONS: u32 = 4;
 /// Relaying ends after this many such rotations. Measuring the direct rate again then costs 1 to 10 % of the rate.
@@ -43,6 +41,8 @@ struct Sample {
     rate: u64,
     /// Whether any of these rotations lost frames.
     lossy: bool,
+    /// While visits overlap, the frames and the duration of a rotation that awaits its partner.
+    unpaired: Option<(u32, Span)>,
 }
 
 /// One node's part in the choice.
@@ -63,6 +63,8 @@ pub struct Relay {
     sample: Sample,
     /// The rate of the last direct sample.
     direct_rate: u64,
+    /// Whether visits overlapped during that sample.
+    direct_overlapped: bool,
     /// The times of the last rotation with a large visit of any node, and of the last change of the flag.
     loaded_at: Instant,
     changed_at: Instant,
@@ -100,7 +102,7 @@ impl Relay {
 
     /// Records a completed rotation. `base` is the duration of a rotation without load.
     pub fn on_rotation(&mut self, rotation: &Rotation, base: Span, now: Instant) {
-        let Rotation { took, hold, rested, load, lossless, .. } = *rotation;
+        let Rotation { took, hold, rested, load, lossless, overlapped, .. } = *rotation;
         if self.is_idle(took, now) {
             (self.sample, self.wish) = (Sample::default(), Some(false));
         }
@@ -117,11 +119,18 @@ impl Relay {
             self.sample = Sample::default();
             return;
         }
+        // Overlapping rotations share their queues, so a single one can seem much faster than the links are.
+        let (frames, took) = match self.sample.unpaired.take() {
+            Some((frames, earlier)) => (frames + load.frames, earlier + took),
+            None if overlapped => return self.sample.unpaired = Some((load.frames, took)),
+            None => (load.frames, took),
+        };
         self.relayed_rotations += u32::from(self.on);
         let sample = Sample {
             rotations: self.sample.rotations + 1,
-            rate: self.sample.rate.max(u64::from(load.frames) * 1_000_000_000 / took.0.max(1)),
+            rate: self.sample.rate.max(u64::from(frames) * 1_000_000_000 / took.0.max(1)),
             lossy: self.sample.lossy || !lossless,
+            unpaired: None,
         };
         let is_far_slower = self.on && sample.rotations > 1 && 2 * sample.rate < self.direct_rate;
         if sample.rotations < SAMPLE_ROTATIONS && !is_far_slower {
@@ -129,6 +138,10 @@ impl Relay {
             return;
         }
         self.sample = Sample::default();
+        // Overlapping senders can fill all links without relaying, so their failed trial says nothing about a lone one.
+        if !self.on && std::mem::replace(&mut self.direct_overlapped, overlapped) != overlapped {
+            self.backoff = Span::ZERO;
+        }
         let wish = self.evaluate(sample, now);
         // Only heavy senders act on a sample. In a large ring, some member's sample would always be an outlier.
         if load.own >= LARGE_VISIT {

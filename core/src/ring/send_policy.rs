@@ -8,13 +8,16 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::congestion::{AdaptiveWindow, Bounds, Budget, Controller, Path, Rotation, RotationLoad, Sent, FRAME_MIN};
+use super::congestion::{
+    AdaptiveWindow, Bounds, Budget, Controller, Path, Rotation, RotationLoad, Sent, FRAME_MIN, LARGE_VISIT,
+};
 use super::env::{successor, Env, View, ALL, LARGE_RING};
 use super::frame_size::FrameSize;
 use super::mutation::Mutation;
 use super::ordering::WINDOW;
 use super::outbox::Outbox;
-use super::relay::{Relay, LARGE_VISIT};
+use super::overlap::{Frames, Overlap};
+use super::relay::Relay;
 use super::terms::Terms;
 use crate::config::{ADAPTIVE_MAX, MAX_MESSAGES};
 use crate::seq::Seq;
@@ -77,11 +80,10 @@ pub struct SendPolicy {
     /// The window that the load on earlier rings has measured.
     capacity: Option<u64>,
     relay: Relay,
+    overlap: Overlap,
     /// The bytes per rotation above which some member loses frames: the lowest overflow limit of any member.
     limit: u64,
-    /// The token's sequence number on its last arrival.
-    arrived_seq: Seq,
-    /// The load of the rotation that ended then.
+    /// The load of the last measured rotation.
     load: RotationLoad,
     /// Whether that rotation lost nothing, and had small visits of many members.
     many_small_visits: bool,
@@ -108,7 +110,7 @@ impl SendPolicy {
     }
 
     fn with(selector: Selector, frame_size: FrameSize, buffers: (u32, u32), receivers: u64, env: &Env) -> SendPolicy {
-        let (bounds, large_frames) = bounds(frame_size, buffers, receivers, false, env);
+        let (bounds, large_frames) = bounds(frame_size, buffers, receivers, Route::default(), env);
         SendPolicy {
             selector,
             controller: selector(&bounds, large_frames),
@@ -119,8 +121,8 @@ impl SendPolicy {
             path: Path::default(),
             capacity: None,
             relay: Relay::default(),
+            overlap: Overlap::new(env.rules.start()),
             limit: u64::MAX,
-            arrived_seq: env.rules.start(),
             load: RotationLoad::default(),
             many_small_visits: false,
             contended_until: Instant(0),
@@ -155,8 +157,8 @@ impl SendPolicy {
 
     /// Derives the bounds again. This must follow any change of the configuration, the features or the sizes.
     pub fn configure(&mut self, env: &Env) {
-        let (bounds, large_frames) =
-            bounds(self.frame_size, self.socket_buffers, self.bounds.receivers, self.path.is_long(), env);
+        let route = Route { is_long: self.path.is_long(), is_relayed: self.relay.is_on() };
+        let (bounds, large_frames) = bounds(self.frame_size, self.socket_buffers, self.bounds.receivers, route, env);
         let old = std::mem::replace(&mut self.bounds, bounds);
         if std::mem::replace(&mut self.large_frames, large_frames) == large_frames {
             self.controller.on_bounds(&old, &bounds);
@@ -187,7 +189,14 @@ impl SendPolicy {
         if !env.rules.on(Mutation::Congestion) && env.is_adaptive() {
             return env.config.adaptive_max.1;
         }
-        self.controller.share(self.load.competitors + 1, &self.bounds)
+        self.controller.share(self.load.competitors + 1, &self.bounds).min(self.largest_visit())
+    }
+
+    /// While visits overlap, a node sends its next one before it can notice that the last has not drained. The senders
+    /// therefore share the limit of one visit, and each gets at most half of it.
+    fn largest_visit(&self) -> u32 {
+        let parts = if self.overlap.is_on() { (self.load.competitors + 1).max(2) } else { 1 };
+        (self.bounds.visit / parts).max(self.bounds.visit.min(MAX_MESSAGES))
     }
 
     /// Whether the latest visit has emptied the queue with less than its share.
@@ -226,9 +235,9 @@ impl SendPolicy {
         }
     }
 
-    /// The token's sequence number on its last arrival.
-    pub fn arrived_seq(&self) -> Seq {
-        self.arrived_seq
+    /// Whether the token may have overtaken frames of the last rotation.
+    pub fn has_overlapped(&self) -> bool {
+        self.overlap.has_overlapped()
     }
 
     /// Reports an arriving token's retransmit requests to the controller. All members have the frames up to `stable`.
@@ -245,16 +254,17 @@ impl SendPolicy {
     /// Reports the rotation that `token` ends to the controller. `rotation` has its times and loss, and is `None` for
     /// the first token. `received` lists the rotation's frames as for [`RotationLoad::of`]. Returns whether the
     /// rotation was lossless, or `None` for the first token and for a rotation of fewer than `LOADED` frames.
-    pub fn on_rotation(
+    pub fn on_rotation<I: Iterator<Item = (NodeId, u32, u64)>>(
         &mut self,
         token: &Token,
         rotation: Option<Rotation>,
-        received: impl Iterator<Item = (NodeId, u32, u64)>,
+        received: impl FnOnce(Frames) -> I,
         env: &Env,
     ) -> Option<bool> {
-        let since = std::mem::replace(&mut self.arrived_seq, token.seq);
+        let frames @ Frames { since, until } =
+            self.overlap.on_token(token.seq, token.overlaps && env.features.overlap)?;
         let (rotation, lossless) = (rotation?, since.is_up_to(token.aru));
-        let load = RotationLoad::of(env.me, token.seq.distance_from(since).min(WINDOW), received, self.share(env));
+        let load = RotationLoad::of(env.me, until.distance_from(since).min(WINDOW), received(frames), self.share(env));
         if load.frames - load.own >= LOADED {
             self.contended_until = env.now.after(CONTENDED_FOR);
         }
@@ -262,11 +272,23 @@ impl SendPolicy {
         self.many_small_visits = lossless && load.frames as usize > LARGE_RING && load.largest < LARGE_VISIT;
         let (number, shared) =
             (token.token_seq.0 / (self.bounds.receivers as u32 + 1), env.now < self.light.shared_until);
-        let rotation = Rotation { number, load, lossless, shared, relayed: self.relay.is_on(), ..rotation };
+        let rotation = Rotation {
+            number,
+            load,
+            lossless,
+            shared,
+            relayed: self.relay.is_on(),
+            overlapped: self.has_overlapped(),
+            ..rotation
+        };
+        self.overlap.on_load(&load);
         let was_long = self.path.is_long();
         self.controller.on_rotation(&rotation, &mut self.path, &self.bounds, env.now);
         if env.features.relay && env.config.relay {
-            self.relay.on_rotation(&rotation, self.path.base(), env.now);
+            // The largest overlapping visits may drain while the token travels a long path, and so not delay it. Their
+            // rate is nevertheless the most that this way of sending allows.
+            let is_capped = rotation.overlapped && load.largest >= self.largest_visit();
+            self.relay.on_rotation(&rotation, if is_capped { Span::ZERO } else { self.path.base() }, env.now);
         }
         if self.path.is_long() != was_long {
             self.configure(env);
@@ -282,12 +304,18 @@ impl SendPolicy {
         if was_relayed && !token.relay {
             self.controller.on_direct(&self.bounds);
         }
+        if was_relayed != token.relay {
+            self.configure(env);
+        }
         let is_peer = |node: NodeId| node != env.me && view.members.contains(&node);
         if is_peer(token.light) {
             self.light.on_message(env.now);
         } else {
             token.light = if self.light.waiting && env.is_adaptive() { env.me } else { NodeId(0) };
         }
+        // A light sender's message would wait behind two rotations, and a probe needs empty links.
+        let may_overlap = env.features.overlap && env.now >= self.light.shared_until && !self.path.is_probing();
+        token.overlaps = self.overlap.exchange(token.overlaps, may_overlap);
         let own = self.controller.overflow_limit().and_then(|bytes| u32::try_from(bytes).ok());
         let own = own.map(|bytes| Limit { node: env.me, bytes });
         let lowest =
@@ -319,7 +347,10 @@ impl SendPolicy {
 
     /// Resumes relaying after a lull or on a new ring, if a visit of this many `frames` gains from it.
     pub fn resume_relaying(&mut self, token: &mut Token, frames: u32, env: &Env) {
-        token.relay |= env.features.relay && env.config.relay && self.relay.resume(frames, self.path.base(), env.now);
+        if env.features.relay && env.config.relay && self.relay.resume(frames, self.path.base(), env.now) {
+            token.relay = true;
+            self.configure(env);
+        }
     }
 
     /// The destination for this number of new `frames`: all members, or the successor, which relays them.
@@ -446,10 +477,19 @@ fn receive_window(size: FrameSize, buffer: u32, env: &Env) -> u32 {
     configured.min(frames_in(buffer, size.on_ring(true).into())).min(WINDOW / 4)
 }
 
+/// How large visits travel.
+#[derive(Clone, Copy, Default)]
+struct Route {
+    is_long: bool,
+    is_relayed: bool,
+}
+
 /// The bounds of a ring, and whether its frames may span many datagrams.
-fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, is_long: bool, env: &Env) -> (Bounds, bool) {
+fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, route: Route, env: &Env) -> (Bounds, bool) {
+    let Route { is_long, is_relayed } = route;
     let (config, large_frames) = (&env.config, size.is_large(env.features.all_evensong));
     let (window, visit) = match env.features.adaptive_window {
+        Some(window) if is_long => (window, size.convert(config.long_visit_max, ADAPTIVE_MAX.1)),
         Some(window) => (window, size.convert(config.adaptive_max.1, ADAPTIVE_MAX.1)),
         None => (config.window_size, config.max_messages),
     };
@@ -472,7 +512,9 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, is_long:
     // survives that wherever corosync's does. The exception is not made if the failure timeout is below its default.
     let lease = env.terms.filter(|terms| is_long && !terms.is_shortened()).map_or(Span(0), Terms::lease);
     let usual = u64::from(MAX_MESSAGES) * u64::from(size.configured);
-    (bounds.draining_within(Span(bounds.timeout.0 / 3 * 2), usual, lease), large_frames)
+    // A link carries one copy of a relayed frame. Only a long path gains from the larger visits that this allows.
+    let copies = if is_long && is_relayed { 1 } else { receivers };
+    (bounds.draining_within(copies, Span(bounds.timeout.0 / 3 * 2), usual, lease), large_frames)
 }
 
 #[cfg(test)]

@@ -102,6 +102,7 @@ fn token() -> impl Strategy<Value = Token> {
             limit: None,
             light: NodeId(0),
             relay: false,
+            overlaps: false,
         }
     })
 }

@@ -19,8 +19,8 @@
 //! - Where the token waits, in three words: the tag 0x45564831, the [`Token::holder`], and the [`Token::rested`] time.
 //! - Congestion feedback, in four words: the tag 0x45564c31; the `node` of a [`Limit`] (0: no limit); its `bytes`; and
 //!   a node with a light sender (0: none). A light sender is a client that sends little and needs low latency.
-//! - An optional word of flags: 0x1 is set while frames are relayed from member to member, and 0x2 if the next word is
-//!   present.
+//! - An optional word of flags: 0x1 is set while frames are relayed from member to member, 0x2 if the next word is
+//!   present, and 0x4 while visits [overlap](Token::overlaps).
 //! - The [`Token::withholder`]. With fast membership, forwarding the token is a promise not to remove any member for a
 //!   while, and this word names a member that has not made that promise. Such a token also has 1 in the header's
 //!   `encapsulated` field, so that a receiver rejects it if this word is cut off, and does not take it for a promise.
@@ -48,6 +48,7 @@ const WAIT_TAG: u32 = 0x4556_4831;
 const FEEDBACK_TAG: u32 = 0x4556_4c31;
 const RELAY: u32 = 1;
 const WITHHELD: u32 = 2;
+const OVERLAP: u32 = 4;
 
 /// The window limit that a member requests because a network queue on the path to it overflows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,8 +70,8 @@ fn read_extensions(reader: &mut Reader<'_>, token: &mut Token) -> Option<()> {
     (tag == FEEDBACK_TAG).then_some(())?;
     let (limit, light) = (Limit { node: NodeId(field()?), bytes: field()? }, NodeId(field()?));
     (token.limit, token.light) = ((limit.node != NodeId(0)).then_some(limit), light);
-    let flags = field().filter(|flags| *flags <= RELAY | WITHHELD)?;
-    token.relay = flags & RELAY != 0;
+    let flags = field().filter(|flags| *flags <= RELAY | WITHHELD | OVERLAP)?;
+    (token.relay, token.overlaps) = (flags & RELAY != 0, flags & OVERLAP != 0);
     token.withholder = NodeId(field().filter(|_| flags & WITHHELD != 0)?);
     Some(())
 }
@@ -102,6 +103,8 @@ pub struct Token {
     pub light: NodeId,
     /// Extension: whether large batches of frames are relayed from member to member.
     pub relay: bool,
+    /// Extension: whether each member forwards the token ahead of its new frames.
+    pub overlaps: bool,
     /// Extension: the last member that made no promise when it last had the token; 0 if all members made one.
     pub withholder: NodeId,
     /// Extension: the member that holds the token while the ring is idle; 0 for the representative.
@@ -127,6 +130,7 @@ impl Token {
             limit: None,
             light: NodeId(0),
             relay: false,
+            overlaps: false,
             withholder: NodeId(0),
             holder: NodeId(0),
             rested: 0,
@@ -158,15 +162,17 @@ impl Token {
             writer.u32(self.holder.0);
             writer.u32(self.rested);
         }
-        if self.limit.is_some() || self.light != NodeId(0) || self.relay || is_withheld {
+        let flags =
+            u32::from(self.relay) * RELAY + u32::from(is_withheld) * WITHHELD + u32::from(self.overlaps) * OVERLAP;
+        if self.limit.is_some() || self.light != NodeId(0) || flags != 0 {
             let limit = self.limit.unwrap_or(Limit { node: NodeId(0), bytes: 0 });
             writer.u32(FEEDBACK_TAG);
             writer.u32(limit.node.0);
             writer.u32(limit.bytes);
             writer.u32(self.light.0);
         }
-        if self.relay || is_withheld {
-            writer.u32(if self.relay { RELAY } else { 0 } | if is_withheld { WITHHELD } else { 0 });
+        if flags != 0 {
+            writer.u32(flags);
         }
         if is_withheld {
             writer.u32(self.withholder.0);

@@ -25,7 +25,7 @@ const CORE: &[&str] = &[
 ];
 const RING: &[&str] = &[
     "mutation number terms timer queue frame_size rate_limit congestion",
-    "env relay",
+    "env relay overlap",
     "notices",
     "outbox detector deferral hold token_sender",
     "ordering",

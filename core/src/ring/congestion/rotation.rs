@@ -6,6 +6,9 @@ use evensong_proto::ids::NodeId;
 use super::Loss;
 use crate::time::Span;
 
+/// A visit with at least this many frames is *large*.
+pub const LARGE_VISIT: u32 = 3;
+
 /// The input of a congestion controller.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rotation {
@@ -26,6 +29,9 @@ pub struct Rotation {
     pub shared: bool,
     /// Whether large visits were relayed from member to member instead of being sent to all (see `ring::relay`).
     pub relayed: bool,
+    /// Whether the token travelled ahead of new frames, so that `load` is that of the rotation before (see
+    /// `ring::overlap`).
+    pub overlapped: bool,
 }
 
 /// The new frames of one rotation.
@@ -37,6 +43,8 @@ pub struct RotationLoad {
     pub own: u32,
     /// Frames of the largest visit, including an estimate of its lost ones.
     pub largest: u32,
+    /// The number of large visits.
+    pub large_visits: u32,
     /// The number of other nodes that compete for the window. A node competes if it has sent more than a quarter of the
     /// frames that this node may send per visit.
     pub competitors: u32,
@@ -59,6 +67,7 @@ impl RotationLoad {
                 (visit, bytes) = (visit + run.1, bytes + run.2);
             }
             (seen, load.bytes, load.largest) = (seen + visit, load.bytes + bytes, load.largest.max(visit));
+            load.large_visits += u32::from(visit >= LARGE_VISIT);
             if origin == me {
                 (load.own, load.own_bytes) = (load.own + visit, load.own_bytes.max(bytes));
             } else {

@@ -38,7 +38,7 @@ struct Link {
 
 impl Link {
     fn new(bounds: Bounds, mbit: u64, base: Span) -> Link {
-        let bounds = bounds.draining_within(Span(bounds.timeout.0 / 3 * 2), 0, Span(0));
+        let bounds = bounds.draining_within(bounds.receivers, Span(bounds.timeout.0 / 3 * 2), 0, Span(0));
         let mut link = Link {
             congestion: AdaptiveWindow::new(&bounds),
             bounds,

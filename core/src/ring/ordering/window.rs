@@ -166,6 +166,23 @@ impl<M> Window<M> {
         self.insert_out_of_order(entry)
     }
 
+    /// The number of consecutive frames from `first` on that are missing, and that the window can take.
+    #[inline]
+    pub fn free_from(&self, first: Seq) -> u32 {
+        let end = match self.high.is_before(first) {
+            true => self.my_aru.plus(WINDOW).next(),
+            false => {
+                let next = self.entries.partition_point(|entry| entry.last().is_before(first));
+                self.entries.get(next).map_or(first, |entry| entry.first)
+            }
+        };
+        if self.my_aru.is_before(first) && first.is_before(end) {
+            end.distance_from(first)
+        } else {
+            0
+        }
+    }
+
     /// Counts the next `frames` sequence numbers as received, stable and delivered. Returns false, and changes nothing,
     /// if the window still holds earlier frames.
     #[inline]

@@ -66,6 +66,7 @@ impl Harness {
             limit: None,
             light: NodeId(0),
             relay: false,
+            overlaps: false,
         };
         let mut bytes = Vec::new();
         token.encode(ME, NodeId(2), Order::NATIVE, &mut bytes);

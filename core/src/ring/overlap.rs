@@ -1,0 +1,81 @@
+//! Keeps the links of several senders busy at once, by sending the token ahead of a visit's frames.
+//!
+//! Normally the token follows the frames of its *visit*, its stay at a node, so only one link carries data at a time.
+//! While visits *overlap*, the token goes first, and the next sender starts at once. The token then waits only behind
+//! the frames of the previous rotation, so at most two rotations are in flight. The idea is that of Babay and Amir,
+//! "Fast Total Ordering for Modern Data Centers" (2016).
+//!
+//! Ordering needs no rule for this, since a frame counts as lost only when a second token has passed it. But the
+//! duration of a rotation now measures the load of the rotation before it. All members must know that, so the choice is
+//! a flag in the token.
+
+use super::congestion::RotationLoad;
+use crate::seq::Seq;
+
+/// Overlapping ends after this many rotations that do not gain from it. One of them may only mean that the senders were
+/// waiting for the delivery of their messages.
+const GRACE_ROTATIONS: u32 = 4;
+
+/// The frames after `since`, up to `until`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Frames {
+    pub since: Seq,
+    pub until: Seq,
+}
+
+/// One node's part in the choice.
+#[derive(Debug)]
+pub struct Overlap {
+    /// The flag when the token last left this node.
+    on: bool,
+    /// The frames of the last rotation.
+    frames: Frames,
+    /// Whether any of its visits overlapped.
+    has_overlapped: bool,
+    /// The rotations for which this node still wants visits to overlap.
+    wanted_for: u32,
+    /// The value to which this node wants to set the flag at this visit.
+    wish: Option<bool>,
+}
+
+impl Overlap {
+    /// The state on a ring whose first frame follows `start`.
+    pub fn new(start: Seq) -> Overlap {
+        let frames = Frames { since: start, until: start };
+        Overlap { on: false, frames, has_overlapped: false, wanted_for: 0, wish: None }
+    }
+
+    /// Whether the latest visit overlaps.
+    pub fn is_on(&self) -> bool {
+        self.on
+    }
+
+    /// Whether the token may have overtaken frames of the last rotation.
+    pub fn has_overlapped(&self) -> bool {
+        self.has_overlapped
+    }
+
+    /// Records a token with this `seq` and `flag`, and returns the frames behind which it has waited. The first token
+    /// that overtakes frames has waited behind none, and so measures nothing.
+    pub fn on_token(&mut self, seq: Seq, flag: bool) -> Option<Frames> {
+        let (previous, had_overlapped) = (self.frames, self.has_overlapped);
+        (self.frames, self.has_overlapped) = (Frames { since: previous.until, until: seq }, flag || self.on);
+        match self.has_overlapped {
+            true => had_overlapped.then_some(previous),
+            false => Some(self.frames),
+        }
+    }
+
+    /// Records a measured load. Overlapping gains if it has several large visits.
+    pub fn on_load(&mut self, load: &RotationLoad) {
+        self.wanted_for = if load.large_visits > 1 { GRACE_ROTATIONS } else { self.wanted_for.saturating_sub(1) };
+        self.wish = Some(self.wanted_for > 0);
+    }
+
+    /// Takes the token's flag, and returns the one to pass on, which is set only if overlapping `is_allowed`.
+    pub fn exchange(&mut self, flag: bool, is_allowed: bool) -> bool {
+        // This node's wish is out of date if another member has just changed the flag.
+        self.on = self.wish.take().filter(|_| flag == self.on).unwrap_or(flag) && is_allowed;
+        self.on
+    }
+}
