@@ -79,3 +79,43 @@ impl Overlap {
         self.on
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Plays a visit after a rotation with this number of large visits, and returns the token's new flag.
+    fn visit(overlap: &mut Overlap, flag: bool, large_visits: u32) -> bool {
+        overlap.on_load(&RotationLoad { large_visits, ..RotationLoad::default() });
+        overlap.exchange(flag, true)
+    }
+
+    #[test]
+    fn an_overtaking_token_measures_the_frames_of_the_rotation_before() {
+        let mut overlap = Overlap::new(Seq(0));
+        let measured = [(10, false), (20, true), (30, true), (40, false), (50, false)].map(|(seq, flag)| {
+            let frames = overlap.on_token(Seq(seq), flag);
+            overlap.exchange(flag, true);
+            frames.map(|frames| (frames.since.0, frames.until.0))
+        });
+        assert_eq!(measured, [Some((0, 10)), None, Some((10, 20)), Some((20, 30)), Some((40, 50))]);
+    }
+
+    #[test]
+    fn overlapping_begins_with_two_large_visits_and_outlasts_a_short_lull() {
+        let (mut overlap, mut flag) = (Overlap::new(Seq(0)), false);
+        let flags = [1, 2, 0, 3, 1, 1, 1, 1].map(|large_visits| {
+            flag = visit(&mut overlap, flag, large_visits);
+            flag
+        });
+        assert_eq!(flags, [false, true, true, true, true, true, true, false]);
+    }
+
+    #[test]
+    fn a_member_follows_a_changed_flag_unless_it_cannot_overlap() {
+        let mut overlap = Overlap::new(Seq(0));
+        assert!(visit(&mut overlap, true, 0));
+        assert!(!visit(&mut overlap, false, 3));
+        assert!(!overlap.exchange(true, false));
+    }
+}

@@ -199,9 +199,10 @@ proptest! {
     }
 
     #[test]
-    fn the_optional_words_of_a_token_round_trip(token in token(), relay: bool, words in [0_u32..3, 0..3, 0..3]) {
+    fn the_optional_words_of_a_token_round_trip(token in token(), flags: (bool, bool), words in [0_u32..3, 0..3, 0..3]) {
+        let (relay, overlaps) = flags;
         let [withholder, holder] = [words[0], words[1]].map(NodeId);
-        let frame = Frame::Token(Token { relay, withholder, holder, rested: words[2], ..token });
+        let frame = Frame::Token(Token { relay, overlaps, withholder, holder, rested: words[2], ..token });
         for order in ORDERS {
             prop_assert_eq!(Frame::decode(&frame.encode(order)), Ok(frame.clone()));
         }

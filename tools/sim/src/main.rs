@@ -100,6 +100,8 @@ struct Sums {
     link_faults: u64,
     /// Seeds in which frames were relayed.
     relaying: u64,
+    /// Seeds in which visits overlapped.
+    overlapping: u64,
     failed: u64,
     /// Seconds in virtual time.
     time: u64,
@@ -117,6 +119,7 @@ impl Sums {
         self.lives += report.lives;
         self.link_faults += report.link_faults;
         self.relaying += u64::from(report.relayed > 0);
+        self.overlapping += u64::from(report.overlapping > 0);
         self.time += report.time / 1_000_000_000;
     }
 }
@@ -188,6 +191,9 @@ fn main() -> ExitCode {
     }
     if sums.relaying > 0 {
         println!("{} seeds relayed frames", sums.relaying);
+    }
+    if sums.overlapping > 0 {
+        println!("{} seeds overlapped visits", sums.overlapping);
     }
     ExitCode::from(code)
 }

@@ -65,6 +65,8 @@ pub struct Report {
     pub link_faults: u64,
     /// Multicast frames sent to a single node for relaying, counted at every hop.
     pub relayed: u64,
+    /// Tokens that were sent while visits overlapped.
+    pub overlapping: u64,
     /// Virtual time that passed, in nanoseconds.
     pub time: u64,
     /// Hash of everything that happened.
@@ -107,6 +109,7 @@ pub fn report(world: &World, outcome: Outcome) -> Report {
         lives: world.lives,
         link_faults: world.knet.as_ref().map_or(0, |knet| knet.injector.faults),
         relayed: world.checker.relayed,
+        overlapping: world.checker.overlapping,
         time: world.now,
         hash: world.trace.hash,
         lines: world.trace.lines().map(str::to_owned).collect(),

@@ -367,6 +367,20 @@ mod tests {
     }
 
     #[test]
+    fn a_batch_may_fill_a_gap_but_never_cover_a_known_frame() {
+        for start in [Seq(0), Seq(u32::MAX - 5)] {
+            let mut window = Window::behind(start);
+            for (first, frames) in [(1, 2), (6, 3), (12, 1)] {
+                assert!(window.insert(entry(start.plus(first).0, frames, false)));
+            }
+            let free = Vec::from_iter((1..=12).map(|first| window.free_from(start.plus(first))));
+            assert_eq!(free, [0, 0, 3, 2, 1, 0, 0, 0, 3, 2, 1, 0]);
+            let beyond = [13, WINDOW + 2, WINDOW + 3].map(|first| window.free_from(start.plus(first)));
+            assert_eq!(beyond, [WINDOW - 10, 1, 0]);
+        }
+    }
+
+    #[test]
     fn missing_frames_are_listed() {
         let mut window = Window::behind(Seq(0));
         for seq in [1, 4, 6] {

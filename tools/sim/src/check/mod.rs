@@ -256,6 +256,8 @@ pub struct Checker {
     pub delivered: u64,
     /// Multicast frames sent to a single node for relaying, counted at every hop.
     pub relayed: u64,
+    /// Tokens that were sent while visits overlapped.
+    pub overlapping: u64,
     /// The maximum size of a multicast frame.
     pub frame_size: usize,
     /// Whether the nodes implement safe delivery, instead of treating it as agreed.
@@ -303,6 +305,7 @@ impl Checker {
             channels: groups + 1,
             delivered: 0,
             relayed: 0,
+            overlapping: 0,
             frame_size: usize::MAX,
             honour_safe,
             wiping,
@@ -406,6 +409,7 @@ impl Checker {
             return wrong(Property::FrameSize, text);
         }
         self.relayed += u64::from(frame.get(3) == Some(&MCAST) && to != NodeId(0));
+        self.overlapping += u64::from(token::overlaps(frame));
         self.tokens.on_frame(self.views[host].node, to, frame)
     }
 }

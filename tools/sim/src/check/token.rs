@@ -2,6 +2,8 @@
 //! one receiver and one content, so a retransmitted token must be identical.
 
 use evensong_core::seq::Seq;
+use evensong_core::wire::token::Token;
+use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
 use super::{wrong, Checked, Property};
@@ -17,6 +19,11 @@ const HOPS: usize = 17;
 const RING: usize = 29;
 /// The frame type of a token.
 const TOKEN: u8 = 0;
+
+/// Whether a frame is a token that may travel ahead of its visit's frames.
+pub fn overlaps(frame: &[u8]) -> bool {
+    frame.get(3) == Some(&TOKEN) && Token::decode(frame, Order::NATIVE).is_ok_and(|token| token.overlaps)
+}
 
 #[derive(Clone, Copy, Debug)]
 struct Hop {

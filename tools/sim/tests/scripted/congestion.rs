@@ -177,11 +177,12 @@ fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_sta
     }
 }
 
+/// The visits of three senders are too small to fill a port's queue for that long.
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_queue_that_outlasts_the_lease_breaks_the_ring_safely() {
-    for side in [Side::Uplink, Side::Port] {
-        let options = Options { steady: false, ..slowing_down(3, all_links(side, 1, DEEP_KB)) };
+    for (side, senders) in [(Side::Uplink, 3), (Side::Port, 2)] {
+        let options = Options { steady: false, ..slowing_down(senders, all_links(side, 1, DEEP_KB)) };
         let mut scenario = Scenario::loaded(with_queued(100, options), 30_000);
         assert!(scenario.world.checker.most_removals() > 0, "{side:?}");
         scenario.world.quiet = true;

@@ -10,6 +10,7 @@ mod large;
 mod link_choice;
 mod links;
 mod merges;
+mod overlap;
 mod partitions;
 mod pauses;
 mod prompt;
