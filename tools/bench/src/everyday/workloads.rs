@@ -81,8 +81,8 @@ impl Case {
     }
 }
 
-/// All cases, in the order in which they run. Neighbours with the same nodes and network share a cluster. Its delay only
-/// ever falls, because a daemon could take a rising delay for a queue.
+/// All cases, in the order in which they run. Neighbours with the same nodes and network share a cluster. Its delay
+/// only ever falls, because a daemon could take a rising delay for a queue.
 pub fn all() -> Vec<Case> {
     use Pattern::{Backoff, FirstTransfer, Flood, FloodBesideLight, Light, LightBesideWriter, Packets, Request};
     use Pattern::{Scattered, SiteWriters, Window, Windows};
