@@ -9,9 +9,25 @@ use super::backlog::Backlog;
 use super::chunk::Pool;
 use super::connection::{BacklogState, Connection, Leave};
 use super::lag::Lag;
-use super::listener::Accepted;
 use super::reassembly::Reassembly;
 use super::stats::{ClientStats, Counters};
+
+/// A client that completed its handshake.
+#[derive(Debug)]
+pub struct Accepted {
+    /// Its connection.
+    pub connection: Box<dyn Connection>,
+    /// The service that it uses.
+    pub service: Service,
+    /// Its process id in its own pid namespace, or `peer_pid` if the dialect does not transmit that.
+    pub pid: u32,
+    /// Its process id according to the kernel.
+    pub peer_pid: i32,
+    /// Its user id.
+    pub uid: u32,
+    /// Whose client library it uses, as `evensong status` shows it.
+    pub library: &'static str,
+}
 
 /// A connected client.
 #[derive(Debug)]

@@ -16,6 +16,7 @@ use evensong_proto::{Service, Status};
 use nix::sys::socket::UnixCredentials;
 use nix::unistd::geteuid;
 
+use super::client::Accepted;
 use super::connection::Connection;
 use super::{may_connect, Limits, Server};
 use crate::failures::{self, Operation};
@@ -125,23 +126,6 @@ pub enum Progress {
     Accepted(Accepted),
     /// The handshake ended without a client, with a log line if it deserves one.
     Ended(Option<String>),
-}
-
-/// A client that completed its handshake.
-#[derive(Debug)]
-pub struct Accepted {
-    /// Its connection.
-    pub connection: Box<dyn Connection>,
-    /// The service that it uses.
-    pub service: Service,
-    /// Its process id in its own pid namespace, or `peer_pid` if the dialect does not transmit that.
-    pub pid: u32,
-    /// Its process id according to the kernel.
-    pub peer_pid: i32,
-    /// Its user id.
-    pub uid: u32,
-    /// See [`Dialect::library`].
-    pub library: &'static str,
 }
 
 /// Why a peer is not accepted.

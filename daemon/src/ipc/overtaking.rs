@@ -12,8 +12,8 @@ use evensong_proto::{Reply, ReplyBody, Request, Status};
 use super::burst::Submitted;
 use super::connection::Leave;
 use super::fault::Fault;
-use super::requests::{Now, Router};
-use super::server::Server;
+use super::router::Router;
+use super::server::{Now, Server};
 
 /// Answers the client's overdue call, if it has one.
 pub fn answer_overdue_call(

@@ -4,9 +4,6 @@
 //! a ring of one node with several recipients besides the sender, it is first copied to private memory; otherwise the
 //! sender could modify it during delivery, and the recipients would get different bytes.
 
-use std::time::Instant;
-
-use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::submit::{Admission, Behind, Burst, Decision, Recipients, Source, Submission, Wait};
 use evensong_core::time::{Instant as CoreInstant, Span};
@@ -20,7 +17,8 @@ use super::connection::{Incoming, Leave};
 use super::fault::Fault;
 use super::overtaking::answer_overdue_call;
 use super::reassembly::Fragment;
-use super::server::Server;
+use super::router::Router;
+use super::server::{Now, Server};
 
 /// A batch ends once it has this many requests; its last burst may exceed the limit. Without this limit and
 /// `BATCH_BYTES`, busy clients would delay the token until it counts as lost.
@@ -41,24 +39,6 @@ pub struct Served {
     /// What the next request waits for. For `REFUSED_FOR` after a call was refused with `Wait::Blocked`, this defaults
     /// to `Wait::Blocked`, even if the client has no request queued.
     pub wait: Option<Wait>,
-}
-
-/// Both clocks at the start of a loop iteration.
-#[derive(Clone, Copy, Debug)]
-pub struct Now {
-    /// The monotonic system clock.
-    pub system: Instant,
-    /// The clock of the protocol core, which includes suspend.
-    pub core: CoreInstant,
-}
-
-/// The event loop's part in executing a request.
-pub trait Router {
-    /// Drains the node's outputs.
-    fn route(&mut self, node: &mut Node, server: &mut Server, submitted: Submitted<'_>);
-
-    /// Returns an input for the node that updates the statistics whose keys start with `prefix`.
-    fn refresh_stats(&mut self, prefix: &str, node: &mut Node, server: &mut Server, now: CoreInstant) -> Input;
 }
 
 /// Executes requests; holds the buffers that are reused for each.

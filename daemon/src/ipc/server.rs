@@ -15,20 +15,27 @@ use evensong_shm::Body;
 use super::budget::CopyBudget;
 use super::burst::{next_payload, Burst};
 use super::chunk::{Chunk, Pool};
-use super::client::Client;
+use super::client::{Accepted, Client};
 use super::clients::Clients;
 use super::connection::{Event, Load};
 use super::fault::Fault;
-use super::listener::Accepted;
 use super::monitor::Monitor;
 use super::reassembly::{Fragment, Outcome, Reservations, STALE};
-use super::requests::Now;
 use super::Limits;
 
 /// How often cached chunks are returned to the system.
 const TRIM_EVERY: Duration = Duration::from_secs(1);
 /// A client whose backlog has at most this many bytes is never disconnected to free memory for a fragment.
 const BACKLOG_SPARED: u64 = 8 << 20;
+
+/// Both clocks at the start of a loop iteration.
+#[derive(Clone, Copy, Debug)]
+pub struct Now {
+    /// The monotonic system clock.
+    pub system: Instant,
+    /// The clock of the protocol core, which includes suspend.
+    pub core: evensong_core::time::Instant,
+}
 
 /// The IPC server.
 #[derive(Debug)]

@@ -6,7 +6,6 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::net::UnixStream;
 use std::rc::{Rc, Weak};
@@ -19,11 +18,10 @@ use super::codec::setup::{self, Setup, COOKIE_MIN};
 use super::codec::shm::Files;
 use super::codec::{Headers, Malformed};
 use super::connection::Pair;
+use super::refusal::{failure, refusal, supported_service};
 use super::session::Session;
 use super::shm::{accept_files, accept_segment, Registry};
-use crate::failures::{self, Operation};
 use crate::ipc::listener::{Answer, Continuation, Dialect, Gate, Peer, Progress, Refusal};
-use crate::ipc::shared::is_closed;
 use crate::ipc::shared::send;
 
 /// A first socket that waits for its second.
@@ -151,22 +149,4 @@ impl Dialect for Openais {
     fn encode_refusal(&self, status: Status) -> Vec<u8> {
         setup::rejected(status).to_vec()
     }
-}
-
-pub fn supported_service(peer: &Peer, headers: Headers, id: u32) -> Result<Service, Refusal> {
-    let reason = || format!("service {id} is not supported, only evs and cpg are; link the client dynamically");
-    setup::service(headers, id).ok_or_else(|| refusal(peer, Status::NotSupported, reason()))
-}
-
-/// The refusal after a failed system call.
-pub fn failure(peer: &Peer, error: &io::Error) -> Refusal {
-    if !is_closed(error) {
-        failures::record(Operation::Accept, error);
-    }
-    refusal(peer, Status::NoResources, error)
-}
-
-pub fn refusal(peer: &Peer, status: Status, reason: impl Display) -> Refusal {
-    let pid = peer.credentials.pid();
-    Refusal { status, text: Some(format!("Process {pid} (openais or corosync 1 library) refused: {reason}")) }
 }

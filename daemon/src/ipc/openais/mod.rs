@@ -10,6 +10,7 @@ mod codec;
 mod connection;
 mod handshake;
 mod outbox;
+mod refusal;
 mod session;
 mod shm;
 

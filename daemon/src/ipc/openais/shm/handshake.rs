@@ -18,8 +18,7 @@ use super::semaphores::{Posix, Semaphores};
 use crate::ipc::listener::{Answer, Gate, Peer, Refusal};
 use crate::ipc::openais::codec::shm::{Files, PREFIXES};
 use crate::ipc::openais::codec::{setup, Headers, Library};
-use crate::ipc::openais::handshake::failure;
-use crate::ipc::openais::handshake::{refusal, supported_service};
+use crate::ipc::openais::refusal::{failure, refusal, supported_service};
 use crate::ipc::shared::{send, ClientFile};
 use crate::sys::mapping::{Mapping, SharedWords};
 
