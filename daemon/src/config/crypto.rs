@@ -10,7 +10,7 @@ use super::legacy::UPGRADE_HINT;
 use super::parse::{quoted, raw_value, Entry, Section, QUOTED_MAX};
 use super::problem::{Concern, Problems, Severity};
 use super::{blank, totem};
-use crate::net::knet::crypto::{Cipher, CryptoConfig, Hash, Key, KeyError};
+use crate::net::crypto::{Cipher, CryptoConfig, Hash, Key, KeyError};
 use crate::net::TransportKind;
 
 /// The key file unless `keyfile` or `key` is set.

@@ -11,7 +11,7 @@ use super::nodes::{Node, LINKS_MAX};
 use super::parse::Section;
 use super::problem::{Problems, Severity};
 use super::{network, ring, totem};
-use crate::net::knet::compress::{Compression, Model};
+use crate::net::compress::{Compression, Model};
 use crate::net::{KnetConfig, LinkConfig, LinkMode, TransportKind};
 
 const PONG_COUNT: u32 = 2;

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::keys::kind;
 use super::parse::{raw_value, Section};
-use crate::net::knet::crypto::Key;
+use crate::net::crypto::Key;
 use crate::sys::secret::SecretBytes;
 
 /// Returns the setting's name if the trimmed `line` in `section` may hold the cluster key. That includes a key in the

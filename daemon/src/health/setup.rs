@@ -9,7 +9,7 @@ use evensong_proto::Value;
 
 use super::diagnosis::{Layout, Listed};
 use crate::config::{self, Concern, DaemonConfig, Keys, Source};
-use crate::net::knet::crypto::CryptoConfig;
+use crate::net::crypto::CryptoConfig;
 use crate::net::TransportKind;
 
 /// Keys whose values must be the same on all members, with their defaults.

@@ -3,14 +3,17 @@
 //! The event loop sees only [`Transport`]; `udp` implements it for udp and udpu, and `knet` for knet. The rest is
 //! shared between transports: sockets with GSO and GRO (`port`), send queues (`sender`), receive buffers (`buffers`),
 //! the resolver (`names`), the interface watch (`interface`) and protocol detection (`foreign`). `offload` sits above a
-//! transport and decides which frames the transport may batch.
+//! transport and decides which frames the transport may batch. `crypto` and `compress` are knet's algorithms.
+//! They lie below the settings (`plan`), which name them.
 //!
 //! Frames are passed around in runs: a `Run` is a buffer of consecutive frames of one size, as GSO and GRO use it.
 
 mod buffers;
+pub mod compress;
+pub mod crypto;
 mod foreign;
 mod interface;
-pub mod knet;
+mod knet;
 pub mod links;
 mod names;
 mod offload;
@@ -34,10 +37,11 @@ use evensong_proto::ids::NodeId;
 pub use offload::OffloadGuard;
 pub use outbox::Outbox;
 pub use plan::{derived_group, IpVersion, KnetConfig, LinkConfig, LinkMode, NetConfig, Peer, TransportKind};
+pub use port::SocketBuffers;
 pub use route::Route;
 pub use stats::Stats;
 pub use symptom::{Symptom, Symptoms};
-pub use transport::{Event, SocketBuffers, Transport};
+pub use transport::{Event, Transport};
 
 /// Starts the configured transport for the local node `node`.
 pub fn open(node: NodeId, config: NetConfig, now: Instant) -> io::Result<Box<dyn Transport>> {

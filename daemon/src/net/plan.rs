@@ -7,8 +7,8 @@ use std::time::Duration;
 pub use evensong_core::knet::Policy as LinkMode;
 use evensong_proto::ids::NodeId;
 
-use super::knet::compress::Compression;
-use super::knet::crypto::CryptoConfig;
+use super::compress::Compression;
+use super::crypto::CryptoConfig;
 
 /// How nodes talk to each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -18,7 +18,6 @@ use socket2::{Domain, Protocol, Socket, Type};
 
 use super::buffers::Buffers;
 use super::stats::Stats;
-use super::transport::SocketBuffers;
 use crate::failures::{self, Operation};
 use crate::sys::socket::set_option;
 
@@ -30,6 +29,16 @@ const PRIORITY: u32 = 6;
 const RUN_FRAMES: usize = 64;
 /// Most bytes in one GSO send. This fits into both an IPv4 and an IPv6 datagram.
 pub const RUN_BYTES: usize = 65_487;
+
+/// Socket buffer limits in bytes, as the kernel accounts them: per-packet overhead included.
+/// Without `CAP_NET_ADMIN` they are capped at twice `net.core.rmem_max` and `wmem_max`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SocketBuffers {
+    /// `SO_RCVBUF`.
+    pub receive: usize,
+    /// `SO_SNDBUF`.
+    pub send: usize,
+}
 
 /// A warning if the kernel granted less than was requested. The sizes in `granted` are halved first, because the kernel
 /// reports twice the size that it accepted.

@@ -14,6 +14,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::outbox::Outbox;
 use super::plan::NetConfig;
+use super::port::SocketBuffers;
 use super::route::Route;
 use super::stats::Stats;
 use super::symptom::Symptoms;
@@ -99,16 +100,6 @@ pub trait Transport: AsFd + Debug + Send {
 
     /// Resets knet's counters.
     fn clear_knet_stats(&mut self) {}
-}
-
-/// Socket buffer limits in bytes, as the kernel accounts them: per-packet overhead included.
-/// Without `CAP_NET_ADMIN` they are capped at twice `net.core.rmem_max` and `wmem_max`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SocketBuffers {
-    /// `SO_RCVBUF`.
-    pub receive: usize,
-    /// `SO_SNDBUF`.
-    pub send: usize,
 }
 
 /// A change that a transport reports.

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use evensong_core::run::Run;
-use evensong_daemon::net::knet::crypto::{Cipher, CryptoConfig, Hash, Key};
+use evensong_daemon::net::crypto::{Cipher, CryptoConfig, Hash, Key};
 use evensong_daemon::net::{
     self, IpVersion, KnetConfig, LinkConfig, NetConfig, Outbox, Peer, Transport, TransportKind,
 };

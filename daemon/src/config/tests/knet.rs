@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::*;
-use crate::net::knet::compress::{Compression, Model};
-use crate::net::knet::crypto::{Cipher, CryptoConfig, Hash, Key};
+use crate::net::compress::{Compression, Model};
+use crate::net::crypto::{Cipher, CryptoConfig, Hash, Key};
 use crate::net::{KnetConfig, LinkMode};
 
 /// Three nodes on `links`. The `totem` settings start on line 3.

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::config::upgrade::upgrade;
-use crate::net::knet::crypto::{Cipher, Hash};
+use crate::net::crypto::{Cipher, Hash};
 
 const MULTICAST: &str = "# site A;compatibility: whitetank;totem {;version: 2;secauth: off;threads: 0;\
     interface {;ringnumber: 0;bindnetaddr: 192.168.1.0;mcastaddr: 226.94.1.1;mcastport: 4000;ttl: 1;};#ring;};\

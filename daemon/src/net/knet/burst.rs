@@ -11,8 +11,8 @@ use evensong_core::knet::{Batch, PacketKey, Path};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::HandleCounters;
 
-use super::crypto::{EnvelopeKey, GcmKey};
 use super::workers::Job;
+use crate::net::crypto::{EnvelopeKey, GcmKey};
 use crate::net::port::RUN_BYTES;
 
 /// Consecutive packets of a batch that have the same sealed size.

@@ -14,9 +14,9 @@ use evensong_core::time::Instant as CoreInstant;
 use evensong_core::wire::frame::is_addressed_to;
 use evensong_proto::ids::{LinkId, NodeId};
 
-use super::compress::{DecompressError, Decompressor};
-use super::crypto::{EnvelopeKey, OpenError};
 use super::transmit::Counters;
+use crate::net::compress::{DecompressError, Decompressor};
+use crate::net::crypto::{EnvelopeKey, OpenError};
 use crate::net::foreign;
 
 /// The maximum number of unreadable datagrams that are kept during a reload, and their maximum total size. Both limits

@@ -9,7 +9,7 @@ use evensong_core::time::Span;
 use evensong_proto::ids::LinkId;
 use evensong_proto::Value;
 
-use super::compress::{Compression, Model};
+use crate::net::compress::{Compression, Model};
 use crate::net::plan::{LinkConfig, NetConfig};
 
 /// The engine's settings. `peers` have their addresses resolved, and `overhead` is the bytes that encryption with the

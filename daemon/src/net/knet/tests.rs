@@ -10,9 +10,9 @@ use evensong_core::output::CryptoPhase;
 use evensong_core::wire::frame::hold_cancel;
 use evensong_proto::ids::{NodeId, RingId};
 
-use super::compress::{Compression, Model};
-use super::crypto::tests::config as crypto;
 use super::Knet;
+use crate::net::compress::{Compression, Model};
+use crate::net::crypto::tests::config as crypto;
 use crate::net::plan::{KnetConfig, LinkConfig};
 use crate::net::udp::tests::{config, free_port};
 use crate::net::{Event, NetConfig, Outbox, Peer, Transport, TransportKind};

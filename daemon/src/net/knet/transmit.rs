@@ -15,8 +15,8 @@ use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags};
 
 use super::burst::{Burst, Sealed};
-use super::crypto::{EnvelopeKey, GcmKey};
 use super::workers::Workers;
+use crate::net::crypto::{EnvelopeKey, GcmKey};
 use crate::net::outbox::count;
 use crate::net::port::{Destination, Port};
 use crate::net::sender::Sender;

@@ -21,14 +21,14 @@ use evensong_core::wire::status::is_status;
 use evensong_proto::ids::{LinkId, NodeId, RingId};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
-use super::compress::Compressor;
-use super::crypto::{EnvelopeKey, SESSION_CIPHER};
 use super::messages::{describe, RejectionLog};
 use super::receive::{Origin, Receiver, Reception};
 use super::settings;
 use super::sockets::{Binding, ReachablePeers, Sockets, SOCKET};
 use super::transmit::{Counters, Failure, Transmitter};
 use crate::net::buffers::Buffers;
+use crate::net::compress::Compressor;
+use crate::net::crypto::{EnvelopeKey, SESSION_CIPHER};
 use crate::net::interface::Interfaces;
 use crate::net::names::{Names, Occasion, RETRY_INTERVAL};
 use crate::net::reports::Reports;

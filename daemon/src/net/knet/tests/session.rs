@@ -7,8 +7,8 @@ use evensong_core::knet::{Keyring, Opener, PacketKey, Protection};
 use evensong_core::output::SessionStep;
 use evensong_core::stats::knet::DropCounters;
 
-use super::super::crypto::EnvelopeKey;
 use super::*;
+use crate::net::crypto::EnvelopeKey;
 
 fn accept(salt: u8) -> SessionStep {
     SessionStep::Accept { ring: RingId::default(), salts: vec![(NodeId(1), [salt; 32]), (NodeId(2), [!salt; 32])] }

@@ -4,8 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::BytesMut;
 
-use super::round::LOOKAHEAD;
-use super::Job;
+use super::{Job, LOOKAHEAD};
 
 const BUFFER_SIZE: usize = 64 << 10;
 

@@ -19,8 +19,10 @@ use std::thread::{self, JoinHandle};
 
 use buffers::Buffers;
 use bytes::BytesMut;
-use round::{Round, LOOKAHEAD};
+use round::Round;
 
+/// The most jobs that are claimed but not yet consumed. It bounds each thread's memory.
+const LOOKAHEAD: usize = 8;
 /// Fewer jobs than this do not repay the wake-up of a worker.
 const PARALLEL_MIN: usize = 4;
 /// The most rounds that run without workers after a round in which the workers saved no time.

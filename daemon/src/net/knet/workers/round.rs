@@ -6,10 +6,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::buffers::Buffers;
-use super::Job;
+use super::{Job, LOOKAHEAD};
 
-/// The most jobs that are claimed but not yet consumed. It bounds each thread's memory.
-pub const LOOKAHEAD: usize = 8;
 /// How long the event loop spins for a worker's output before it runs that job itself. This is about the time that it
 /// takes to encrypt and authenticate two bursts with aes256/sha256.
 const STALL: Duration = Duration::from_micros(150);

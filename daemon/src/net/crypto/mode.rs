@@ -1,15 +1,6 @@
-//! The AES mode and key size of knet's standard encryption, chosen at run time, and the generation of IVs.
+//! What the AES modes of knet's standard encryption have in common: their interface, and the generation of IVs.
 
 use std::cell::RefCell;
-
-use aes::cipher::KeyInit;
-use aes::{Aes128, Aes192, Aes256};
-use zeroize::ZeroizeOnDrop;
-
-use super::cbc::Cbc;
-use super::ctr::Ctr;
-use super::Cipher;
-use crate::sys::secret::Secret;
 
 /// The size of an AES block and of an IV.
 pub const BLOCK: usize = 16;
@@ -23,22 +14,6 @@ pub trait Mode: Send + Sync {
     fn encrypt(&self, messages: &mut [&mut [u8]]);
     /// Decrypts `message` into `plain`, which is one block shorter.
     fn decrypt(&self, message: &[u8], plain: &mut [u8]);
-}
-
-/// Builds the key schedule from the first 16, 24 or 32 bytes of `key`. Returns `None` for [`Cipher::None`].
-pub fn new(cipher: Cipher, key: &[u8]) -> Option<Box<dyn Mode>> {
-    fn keyed<C: KeyInit + ZeroizeOnDrop>(key: &[u8]) -> Secret<C> {
-        Secret::new(C::new_from_slice(&key[..C::key_size()]).expect("the slice must have the cipher's key size"))
-    }
-    Some(match cipher {
-        Cipher::None => return None,
-        Cipher::Aes128 => Box::new(Cbc(keyed::<Aes128>(key))),
-        Cipher::Aes192 => Box::new(Cbc(keyed::<Aes192>(key))),
-        Cipher::Aes256 => Box::new(Cbc(keyed::<Aes256>(key))),
-        Cipher::Aes128Ctr => Box::new(Ctr(keyed::<Aes128>(key))),
-        Cipher::Aes192Ctr => Box::new(Ctr(keyed::<Aes192>(key))),
-        Cipher::Aes256Ctr => Box::new(Ctr(keyed::<Aes256>(key))),
-    })
 }
 
 /// Fetches a new IV for CTR from the kernel. A pooled IV could be used twice after a virtual machine is reverted to a
@@ -77,7 +52,7 @@ fn fill(bytes: &mut [u8]) {
 mod tests {
     use evensong_core::knet::PacketKey;
 
-    use super::super::{CryptoConfig, EnvelopeKey, Hash, Key};
+    use super::super::{Cipher, CryptoConfig, EnvelopeKey, Hash, Key};
     use super::*;
 
     #[test]

@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use super::cbc::LANES;
 use super::mac::{self, Authenticator};
 use super::mode::{self, Mode, BLOCK};
-use super::{CryptoConfig, GcmKey};
+use super::{schedule, CryptoConfig, GcmKey};
 
 /// How much stack is wiped after key setup, which leaves copies of the key schedule there.
 const SETUP_STACK: usize = 32 << 10;
@@ -145,7 +145,7 @@ impl Envelope {
     #[inline(never)]
     fn new(config: &CryptoConfig) -> Arc<Envelope> {
         Arc::new(Envelope {
-            cipher: mode::new(config.cipher(), config.key()),
+            cipher: schedule::new(config.cipher(), config.key()),
             mac: mac::new(config.hash(), config.key()).expect("a CryptoConfig must have a hash"),
             overhead: config.overhead(),
             config: config.clone(),

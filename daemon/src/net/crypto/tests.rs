@@ -99,7 +99,7 @@ fn every_suite_round_trips_a_batch_of_mixed_sizes() {
 fn ctr_matches_the_published_vector() {
     let key = hex("603deb1015ca71be2b73aef0857d77811f352c073b6108d72d9810a30914dff4");
     let mut message = hex("f0f1f2f3f4f5f6f7f8f9fafbfcfdfeff 6bc1bee22e409f96e93d7e117393172a ae2d8a571e");
-    mode::new(Cipher::Aes256Ctr, &key).expect("a cipher").encrypt(&mut [&mut message]);
+    schedule::new(Cipher::Aes256Ctr, &key).expect("a cipher").encrypt(&mut [&mut message]);
     assert_eq!(message[16..], hex("601ec313775789a5b7a7f504bbf3d228 f443e3ca4d"));
 }
 
