@@ -59,6 +59,7 @@ use crate::failures::{self, Operation};
 use crate::health::Guarded;
 use crate::history::{event, Record};
 use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
+use crate::log;
 use crate::net::Transport;
 use crate::process::RunDir;
 use crate::sentinel::Sentinel;
@@ -620,7 +621,7 @@ impl<S: Environment> EventLoop<S> {
     }
 
     fn take_signals(&mut self) {
-        while let Some(Some(info)) = failures::check(Operation::Poll, self.signals.read_signal()) {
+        while let Some(Some(info)) = log::ok_or_report(Operation::Poll, self.signals.read_signal()) {
             match Signal::try_from(info.ssi_signo as i32) {
                 Ok(Signal::SIGHUP) => self.on_sighup(),
                 Ok(Signal::SIGUSR1 | Signal::SIGUSR2) => self.log_statistics(),

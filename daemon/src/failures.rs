@@ -3,14 +3,13 @@
 //! The daemon survives most errors of its host, for example by trying again or by refusing one client. The log alone
 //! cannot tell an operator whether such an error persists, and the log may be the part that fails. So every thread
 //! records its failures here, and each review of the diagnosis reads them.
+//! `log::report_failure` records a failure and also logs it.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-
-use crate::log::{self, Subsystem};
 
 /// How long a passing failure stays listed. That outlasts the pause between any two attempts, so that an operation
 /// which keeps failing is listed without a gap, and logged once.
@@ -71,7 +70,7 @@ impl Operation {
     }
 
     /// A sentence without its subject, which is the daemon.
-    fn describe(self, error: &str) -> String {
+    pub fn describe(self, error: &str) -> String {
         let (verb, consequence) = self.words();
         format!("cannot {verb} ({error}): {consequence}")
     }
@@ -118,26 +117,11 @@ fn failures() -> MutexGuard<'static, Failures> {
     FAILURES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Lists a passing failure, and logs the first one of a series.
-#[cold]
-pub fn report(operation: Operation, error: impl Display) {
-    let error = error.to_string();
-    if record(operation, &error) {
-        log::error!(Subsystem::Main, "The daemon {}", operation.describe(&error));
-    }
-}
-
 /// Lists a passing failure that the caller logs. Returns true unless it continues a series.
 #[cold]
 pub fn record(operation: Operation, error: impl Display) -> bool {
     MAY_SPIN.fetch_or(matches!(operation, Operation::Poll | Operation::Receive), Ordering::Relaxed);
     failures().insert((operation, Course::Passing), error.to_string(), Instant::now())
-}
-
-/// Returns the value of `result`, or reports its error.
-#[inline]
-pub fn check<T>(operation: Operation, result: Result<T, impl Display>) -> Option<T> {
-    result.map_err(|error| report(operation, error)).ok()
 }
 
 /// Lists a failure that the caller logs, until [`clear`] is called.

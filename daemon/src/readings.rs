@@ -7,12 +7,13 @@ use evensong_core::output::Reading;
 use evensong_proto::Value;
 use nix::time::{clock_gettime, ClockId};
 
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 
 /// Returns the cmap edits that publish a resource's current value; none if it cannot be read.
 pub fn measure(reading: Reading) -> Vec<MapEdit> {
     let read = |path: &str| {
-        failures::check(Operation::Measure, read_to_string(path).map_err(|error| format!("{path}: {error}")))
+        log::ok_or_report(Operation::Measure, read_to_string(path).map_err(|error| format!("{path}: {error}")))
     };
     let value = match reading {
         Reading::MemoryUsed => read("/proc/meminfo").and_then(|text| memory_used(&text)).map(Value::U32),

@@ -8,7 +8,8 @@ use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollEvent, EpollTimeout};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 
 /// The pause between two attempts to wake the loop.
 const RETRY: Duration = Duration::from_millis(100);
@@ -31,13 +32,13 @@ impl Wakeup {
 
     /// Makes one attempt to wake the loop, and returns whether it succeeded.
     pub fn try_signal(&self) -> bool {
-        failures::check(Operation::Wake, self.0.arm()).is_some()
+        log::ok_or_report(Operation::Wake, self.0.arm()).is_some()
     }
 
     /// Ends the readiness, if there is any.
     pub fn reset(&self) {
         if let Some(error) = self.0.read().err().filter(|error| *error != Errno::EAGAIN) {
-            failures::report(Operation::Poll, error);
+            log::report_failure(Operation::Poll, error);
         }
     }
 }
@@ -53,7 +54,7 @@ impl AsFd for Wakeup {
 pub fn ready<'a>(epoll: &Epoll, events: &'a mut [EpollEvent]) -> &'a [EpollEvent] {
     let count = match epoll.wait(events, EpollTimeout::ZERO) {
         Err(Errno::EINTR) => 0,
-        result => failures::check(Operation::Poll, result).unwrap_or(0),
+        result => log::ok_or_report(Operation::Poll, result).unwrap_or(0),
     };
     &events[..count]
 }

@@ -9,8 +9,9 @@ use evensong_core::time::Instant as CoreInstant;
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
 use crate::ipc::Now;
+use crate::log;
 use crate::sys::clock::time_since_boot;
 
 /// `CLOCK_BOOTTIME` since the loop's start.
@@ -47,7 +48,7 @@ impl Clock {
     /// Clears the readiness of the descriptor after a resume.
     pub fn acknowledge(&self) {
         // The read fails with ECANCELED, which `wait` takes for success, and the timer stays armed.
-        failures::check(Operation::Poll, self.resume.wait());
+        log::ok_or_report(Operation::Poll, self.resume.wait());
     }
 }
 

@@ -9,8 +9,9 @@ use evensong_core::submit::Wait;
 use evensong_proto::ids::ClientId;
 
 use super::{Environment, EventLoop};
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
 use crate::history::{event, Record};
+use crate::log;
 
 /// How long the requests of a disconnected client may stay blocked by a reader. This is longer than the default
 /// `reader_timeout_ms`, so a stalled reader is disconnected first and the rest of the group still gets the messages.
@@ -34,7 +35,7 @@ impl<S: Environment> EventLoop<S> {
         self.active.retain(|(active, _)| *active != id);
         if let Some(client) = self.ipc.clients.get(id) {
             // Otherwise epoll would keep reporting the hang-up.
-            failures::check(Operation::Poll, self.epoll.delete(client.connection.fd()));
+            log::ok_or_report(Operation::Poll, self.epoll.delete(client.connection.fd()));
             client.gone = true;
         }
         self.ipc.poll_reader(id);

@@ -10,9 +10,10 @@ use nix::sys::epoll::{EpollEvent, EpollFlags};
 use super::network::Network;
 use super::{Environment, EventLoop, TOKEN_NET};
 use crate::config::{self, DaemonConfig};
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
 use crate::health::{Health, Setup};
 use crate::ipc::Router;
+use crate::log;
 use crate::net;
 use crate::tasks::{Task, TaskResult};
 use crate::{readings, watchdog};
@@ -39,7 +40,7 @@ impl<S: Environment> EventLoop<S> {
         if std::mem::take(&mut self.outputs.effects.wants_salt) && offers_session() {
             let mut salt = Salt::default();
             // Without random bytes there are no session keys, and the ring keeps using knet's standard encryption.
-            if failures::check(Operation::Random, getrandom::fill(&mut salt)).is_some() {
+            if log::ok_or_report(Operation::Random, getrandom::fill(&mut salt)).is_some() {
                 self.node.handle(Input::Salt(Box::new(salt)), self.now().core);
                 self.route();
             }

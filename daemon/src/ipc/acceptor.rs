@@ -15,7 +15,8 @@ use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
 use super::listener::{Answer, Continuation, Dialect, Gate, Listener, Peer, Progress, Refusal};
 use super::shared::{is_closed, send};
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 use crate::wakeup::ready;
 
 /// Longest time from connect to a complete handshake.
@@ -138,7 +139,7 @@ impl Acceptor {
             // The first message usually arrives with the connection.
             Ok(key) => self.proceed(key, gate, now),
             Err(error) => {
-                failures::report(Operation::Accept, error);
+                log::report_failure(Operation::Accept, error);
                 Some(Progress::Ended(None))
             }
         }
@@ -147,13 +148,13 @@ impl Acceptor {
     /// Sets the events for which the listeners are polled. Returns whether that has succeeded.
     fn watch_listeners(&self, flags: EpollFlags) -> bool {
         let watch = |(key, it): (u64, &Listener)| self.epoll.modify(&it.socket, &mut EpollEvent::new(flags, key));
-        failures::check(Operation::Poll, (0..).zip(&self.listeners).try_for_each(watch)).is_some()
+        log::ok_or_report(Operation::Poll, (0..).zip(&self.listeners).try_for_each(watch)).is_some()
     }
 
     fn add(&mut self, listener: usize, stream: UnixStream, now: Instant) -> io::Result<u64> {
         if let Some(oldest) = self.pending.keys().next().filter(|_| self.pending.len() >= PENDING_MAX) {
             self.remove(*oldest);
-            failures::report(Operation::Accept, format!("{PENDING_MAX} others have not finished their handshake"));
+            log::report_failure(Operation::Accept, format!("{PENDING_MAX} others have not finished their handshake"));
         }
         stream.set_nonblocking(true)?;
         let library = self.listeners[listener].dialect.library();
@@ -189,7 +190,7 @@ impl Acceptor {
         if let Some(pending) = self.pending.remove(&key) {
             // The socket is removed from epoll explicitly. Closing this descriptor would not do that if the handshake
             // has succeeded, because the client's connection then holds a duplicate of it.
-            failures::check(Operation::Poll, self.epoll.delete(&pending.peer.stream));
+            log::ok_or_report(Operation::Poll, self.epoll.delete(&pending.peer.stream));
         }
     }
 

@@ -7,7 +7,8 @@ use std::rc::Rc;
 
 use evensong_shm::Body;
 
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 use crate::sys::pages::Pages;
 
 /// The standard chunk size, which is that of a cpg fragment. Freed chunks of this size are cached, because faulting in
@@ -37,7 +38,7 @@ impl Pool {
         // A cached chunk is used only if less than an eighth of it would be wasted.
         let cacheable = size > CHUNK / 8 * 7 && size <= CHUNK;
         let cached = cacheable.then(|| self.0.cache.borrow_mut().pop()).flatten();
-        let pages = cached.or_else(|| failures::check(Operation::Allocate, Pages::new(size.max(1))))?;
+        let pages = cached.or_else(|| log::ok_or_report(Operation::Allocate, Pages::new(size.max(1))))?;
         self.0.used.set(self.used() + pages.size() as u64);
         Some(Chunk { pages, pool: self.clone() })
     }

@@ -8,6 +8,7 @@
 //! Use the macros: `log::notice!(Subsystem::Main, "ring {id} formed")`. While the flight recorder is on, it gets every
 //! message, whatever the configured levels.
 
+mod failure;
 pub mod flight;
 mod format;
 mod level;
@@ -22,6 +23,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
+pub use failure::{ok_or_report, report_failure};
 use format::{Format, Record};
 pub use level::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
 pub use stderr::{write_stderr, write_stderr_with_timeout};

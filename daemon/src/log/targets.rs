@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{fcntl, FcntlArg, OFlag};
 
+use super::failure::report_failure;
 use super::format::{Format, Record};
 use super::level::{Level, LogConfig, Subsystem};
 use super::syslog::Syslog;
@@ -97,7 +98,7 @@ impl Targets {
             match open(path) {
                 Ok(opened) => *file = LogFile { file: Some(opened), error: None },
                 Err(error) => {
-                    failures::report(Operation::Log, format!("reopening {}: {error}", path.display()));
+                    report_failure(Operation::Log, format!("reopening {}: {error}", path.display()));
                     all = false;
                 }
             }

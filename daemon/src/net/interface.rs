@@ -15,7 +15,8 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 use crate::sys::netlink::{self, Address, LinkState, Subscription, Update};
 use crate::wakeup::Wakeup;
 
@@ -167,7 +168,7 @@ impl AsFd for Interfaces {
 fn list_on_request(requests: &Receiver<()>, results: &Sender<Listing>, wakeup: &Wakeup) {
     while requests.recv().is_ok() {
         let listing = loop {
-            match failures::check(Operation::Interfaces, Table::load()) {
+            match log::ok_or_report(Operation::Interfaces, Table::load()) {
                 Some(listing) => break listing,
                 None if requests.recv_timeout(RETRY) == Err(RecvTimeoutError::Disconnected) => return,
                 None => {}

@@ -2,7 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 use crate::sys::socket::option;
 
 /// The destination port of the lookup. Any port will do, because nothing is sent.
@@ -22,7 +23,7 @@ pub fn route_mtu(from: SocketAddr, to: SocketAddr) -> Option<u32> {
     let mtu = UdpSocket::bind(from).and_then(ask).inspect_err(|error| {
         // Any other error means that the address or the route is missing, which the link's state shows.
         if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM | libc::ENOBUFS)) {
-            failures::report(Operation::Interfaces, error);
+            log::report_failure(Operation::Interfaces, error);
         }
     });
     mtu.ok()?.try_into().ok()

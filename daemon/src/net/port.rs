@@ -18,7 +18,8 @@ use socket2::{Domain, Protocol, Socket, Type};
 
 use super::buffers::Buffers;
 use super::stats::Stats;
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 use crate::sys::socket::set_option;
 
 /// The socket buffer size that corosync requests: space for 16 of its largest packets.
@@ -165,7 +166,7 @@ impl Port {
             Err(error) => {
                 if error.kind() != io::ErrorKind::WouldBlock {
                     stats.read_errors += 1;
-                    failures::report(Operation::Receive, error);
+                    log::report_failure(Operation::Receive, error);
                 }
                 return false;
             }
@@ -188,7 +189,7 @@ impl Port {
         let (mut batch, mut metas) = (buffers.batch(), [RecvMeta::default(); BATCH_SIZE]);
         let count = match self.state.recv(UdpSockRef::from(&self.socket), &mut batch, &mut metas) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
-            result => result.inspect_err(|error| failures::report(Operation::Receive, error))?,
+            result => result.inspect_err(|error| log::report_failure(Operation::Receive, error))?,
         };
         metas[..count].iter().zip(&batch).for_each(|(meta, buffer)| each(meta.addr, &buffer[..meta.len], meta.stride));
         Ok(count == BATCH_SIZE)
@@ -213,7 +214,7 @@ impl Port {
                 Err(errno) => {
                     // The other errors concern one destination, and become symptoms of its link.
                     if matches!(errno, Errno::ENOBUFS | Errno::ENOMEM) {
-                        failures::report(Operation::Send, errno);
+                        log::report_failure(Operation::Send, errno);
                     }
                     stats.lost(errno, segments.frames);
                     segments.frames

@@ -10,7 +10,8 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 use super::outbox::count;
 use super::port::{Destination, Port};
 use super::stats::Stats;
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 
 /// The maximum number of bytes in the queue. Frames that do not fit are dropped.
 const WAITING_MAX: usize = 4 << 20;
@@ -81,7 +82,7 @@ impl Sender {
     pub fn await_space(&mut self, epoll: &Epoll, key: u64) {
         if self.has_queued() && !self.is_watched {
             let added = epoll.add(&*self, EpollEvent::new(EpollFlags::EPOLLOUT, key));
-            self.is_watched = failures::check(Operation::Poll, added).is_some();
+            self.is_watched = log::ok_or_report(Operation::Poll, added).is_some();
         }
     }
 
@@ -89,7 +90,7 @@ impl Sender {
     pub fn resume(&mut self, epoll: &Epoll, stats: &mut Stats) {
         self.send_queued(stats);
         if !self.has_queued() && self.is_watched {
-            self.is_watched = failures::check(Operation::Poll, epoll.delete(&*self)).is_none();
+            self.is_watched = log::ok_or_report(Operation::Poll, epoll.delete(&*self)).is_none();
         }
     }
 

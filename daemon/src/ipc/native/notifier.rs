@@ -8,9 +8,10 @@ use evensong_shm::{signal, Control};
 use nix::errno::Errno;
 use nix::sys::socket::{recv, MsgFlags};
 
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
 use crate::ipc::connection::Liveness;
 use crate::ipc::shared::{is_closed, send};
+use crate::log;
 
 /// Wake-ups in both directions.
 #[derive(Debug)]
@@ -43,7 +44,7 @@ impl Notifier {
             Ok(count) if bytes[..count].contains(&b'R') => self.send_byte(control),
             Ok(1..) | Err(Errno::EAGAIN | Errno::EINTR) => {}
             Ok(0) | Err(Errno::ECONNRESET | Errno::ENOTCONN) => return Liveness::HungUp,
-            Err(error) => failures::report(Operation::Poll, error),
+            Err(error) => log::report_failure(Operation::Poll, error),
         }
         Liveness::Open
     }

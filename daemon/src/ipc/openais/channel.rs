@@ -10,9 +10,10 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 
 use super::codec::{Headers, Malformed};
 use super::outbox::Outbox;
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::{is_closed, send, INPUT};
+use crate::log;
 use crate::sys::socket::peer_has_read_all;
 
 /// The most bytes to read while the size of a request is still unknown.
@@ -161,7 +162,7 @@ impl Channel {
         let awaits_space = more || !self.outbox.is_empty() || self.withheld.is_some();
         if std::mem::replace(&mut self.awaits_space, awaits_space) != awaits_space {
             let flags = if awaits_space { INPUT | EpollFlags::EPOLLOUT } else { INPUT };
-            if failures::check(Operation::Poll, epoll.modify(&self.stream, &mut EpollEvent::new(flags, self.key)))
+            if log::ok_or_report(Operation::Poll, epoll.modify(&self.stream, &mut EpollEvent::new(flags, self.key)))
                 .is_none()
             {
                 self.hang_up();

@@ -11,7 +11,8 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
 use super::{is_closed, send, INPUT};
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 
 /// The maximum number of bytes per `send`. The kernel reports progress only when a whole `send` has been read, so this
 /// limit lets the daemon learn of free space before the client has emptied the event ring buffer.
@@ -88,7 +89,7 @@ impl EventSocket {
         if self.interest.contains(flag) != on {
             self.interest.toggle(flag);
             let changed = self.epoll.modify(&self.stream, &mut EpollEvent::new(self.interest, Self::SOCKET));
-            if failures::check(Operation::Poll, changed).is_none() {
+            if log::ok_or_report(Operation::Poll, changed).is_none() {
                 // The client would wait for its events forever, so it gets an error instead.
                 let _peer_may_be_gone = self.stream.shutdown(std::net::Shutdown::Both);
             }
@@ -98,7 +99,7 @@ impl EventSocket {
     /// Makes the epoll set ready after `delay`, and returns true. If that fails, the server's own timer for failed
     /// wake-ups takes over.
     pub fn start_timer(&mut self, delay: Duration) -> bool {
-        let is_started = failures::check(Operation::Notify, self.set_timer(delay)).is_some();
+        let is_started = log::ok_or_report(Operation::Notify, self.set_timer(delay)).is_some();
         self.has_failed |= !is_started;
         is_started
     }

@@ -19,7 +19,8 @@ pub use zero_copy::ZeroCopyBuffers;
 
 use super::connection::Buffer;
 use super::fault::Fault;
-use crate::failures::{self, Operation};
+use crate::failures::Operation;
+use crate::log;
 use crate::sys::mapping::{Mapping, Words};
 use crate::wakeup::ready;
 
@@ -39,7 +40,7 @@ pub fn send(socket: &impl AsRawFd, bytes: &[u8]) -> io::Result<usize> {
     let sent = socket::send(socket.as_raw_fd(), bytes, MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT);
     sent.map_err(io::Error::from).inspect_err(|error| {
         if !is_closed(error) && error.kind() != io::ErrorKind::WouldBlock {
-            failures::report(Operation::Notify, error);
+            log::report_failure(Operation::Notify, error);
         }
     })
 }
