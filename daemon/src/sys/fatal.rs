@@ -68,7 +68,7 @@ pub fn abort() -> ! {
 extern "C" fn handle(number: libc::c_int, info: *mut libc::siginfo_t, _context: *mut libc::c_void) {
     // SAFETY: the kernel passes a valid `siginfo_t`, which has an address with this signal and code.
     let fault = unsafe { (number == libc::SIGBUS && (*info).si_code == libc::BUS_ADRERR).then(|| (*info).si_addr()) };
-    if fault.is_some_and(|address| super::mapping::recover(address.addr())) {
+    if fault.is_some_and(|address| super::bus_error::recover(address.addr())) {
         return;
     }
     let (Ok(signal), Some(wakeup)) = (Signal::try_from(number), WAKEUP.get()) else { abort() };

@@ -17,33 +17,17 @@ use std::io;
 use std::ops::Deref;
 use std::os::fd::AsRawFd;
 use std::ptr::{null_mut, NonNull};
-use std::sync::atomic::{compiler_fence, AtomicBool, AtomicPtr, AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::atomic::{compiler_fence, Ordering::SeqCst};
+use std::sync::{Arc, OnceLock};
 
 use evensong_shm::Body;
 
+use super::bus_error::{self, Entry, ANONYMOUS, READ_WRITE};
 use super::sysv::Segment;
 use super::word::Word;
 
 /// The maximum number of mappings at a time. It leaves part of `vm.max_map_count`, by default 65530, to the allocator.
 pub const MAPPINGS_MAX: usize = 30_000;
-const READ_WRITE: libc::c_int = libc::PROT_READ | libc::PROT_WRITE;
-const ANONYMOUS: libc::c_int = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
-
-/// An entry of the list that the signal handler searches. Entries are reused and never freed, so the handler needs no
-/// lock.
-#[derive(Debug, Default)]
-struct Entry {
-    /// Null while the entry is unused.
-    start: AtomicPtr<u8>,
-    len: AtomicUsize,
-    lost: AtomicBool,
-    next: AtomicPtr<Entry>,
-}
-
-static FIRST: AtomicPtr<Entry> = AtomicPtr::new(null_mut());
-static UNUSED: Mutex<Vec<&'static Entry>> = Mutex::new(Vec::new());
-static COUNT: AtomicUsize = AtomicUsize::new(0);
 
 /// The size of a memory page.
 pub fn page_size() -> u32 {
@@ -131,12 +115,14 @@ impl Mapping {
                 return Err(io::Error::other("huge pages are not supported"));
             }
         }
-        Ok(Mapping(Words { start, len, entry: register(start, len) }))
+        // SAFETY: the range is the new mapping, which unregisters it when it is dropped.
+        let entry = unsafe { bus_error::register(start, len) };
+        Ok(Mapping(Words { start, len, entry }))
     }
 
     /// The number of mappings in this process.
     pub fn count() -> usize {
-        COUNT.load(SeqCst)
+        bus_error::count()
     }
 
     fn repeated(file: &File, len: u32, times: u32) -> io::Result<Mapping> {
@@ -145,7 +131,9 @@ impl Mapping {
         let total = len.checked_mul(times).filter(|_| Mapping::count() < MAPPINGS_MAX).ok_or(nix::Error::ENOMEM)?;
         // SAFETY: the kernel chooses an unused range.
         let start = mapped(unsafe { libc::mmap(null_mut(), total as usize, libc::PROT_NONE, ANONYMOUS, -1, 0) })?;
-        let mapping = Mapping(Words { start, len: total, entry: register(start, total) });
+        // SAFETY: the range is the new mapping, which unregisters it when it is dropped.
+        let entry = unsafe { bus_error::register(start, total) };
+        let mapping = Mapping(Words { start, len: total, entry });
         for copy in 0..times {
             let (at, flags) = (mapping.pointer(copy * len, len).as_ptr().cast(), libc::MAP_SHARED | libc::MAP_FIXED);
             // SAFETY: replaces part of the range that was just reserved.
@@ -190,7 +178,7 @@ impl Words {
     #[inline]
     pub fn is_lost(&self) -> bool {
         compiler_fence(SeqCst);
-        self.entry.lost.load(SeqCst)
+        self.entry.is_lost()
     }
 
     #[inline]
@@ -211,50 +199,15 @@ impl Words {
 
 impl Drop for Words {
     fn drop(&mut self) {
-        self.entry.start.store(null_mut(), SeqCst);
-        // SAFETY: the range is this value's own, and nothing borrows it any more.
-        unsafe { libc::munmap(self.start.as_ptr().cast(), self.len as usize) };
-        COUNT.fetch_sub(1, SeqCst);
-        UNUSED.lock().unwrap_or_else(PoisonError::into_inner).push(self.entry);
+        self.entry.unregister(|| {
+            // SAFETY: the range is this value's own, and nothing borrows it any more.
+            unsafe { libc::munmap(self.start.as_ptr().cast(), self.len as usize) };
+        });
     }
 }
 
 fn mapped(address: *mut libc::c_void) -> io::Result<NonNull<u8>> {
     NonNull::new(address.cast()).filter(|_| address != libc::MAP_FAILED).ok_or_else(io::Error::last_os_error)
-}
-
-fn register(start: NonNull<u8>, len: u32) -> &'static Entry {
-    let mut unused = UNUSED.lock().unwrap_or_else(PoisonError::into_inner);
-    let entry = unused.pop().unwrap_or_else(|| {
-        let entry: &Entry = Box::leak(Box::new(Entry { next: FIRST.load(SeqCst).into(), ..Entry::default() }));
-        FIRST.store(std::ptr::from_ref(entry).cast_mut(), SeqCst);
-        entry
-    });
-    COUNT.fetch_add(1, SeqCst);
-    entry.lost.store(false, SeqCst);
-    entry.len.store(len as usize, SeqCst);
-    entry.start.store(start.as_ptr(), SeqCst);
-    entry
-}
-
-/// Handles a bus error of the calling thread: marks the [`Mapping`] that contains `address` as lost, and replaces its
-/// pages with zeros. Returns false if no mapping contains `address`, or if the replacement fails. Async-signal-safe.
-pub(super) fn recover(address: usize) -> bool {
-    let mut next = &FIRST;
-    // SAFETY: entries are never freed.
-    while let Some(entry) = unsafe { next.load(SeqCst).as_ref() } {
-        let (start, len) = (entry.start.load(SeqCst), entry.len.load(SeqCst));
-        // Load `start` a second time, to skip an entry that another thread is reusing for a different mapping.
-        if !start.is_null() && address.wrapping_sub(start.addr()) < len && entry.start.load(SeqCst) == start {
-            entry.lost.store(true, SeqCst);
-            // SAFETY: the faulting thread borrows this mapping, so no other thread can unmap it. Replacing its contents
-            // is allowed, because they may change at any time anyway.
-            let zeros = unsafe { libc::mmap(start.cast(), len, READ_WRITE, ANONYMOUS | libc::MAP_FIXED, -1, 0) };
-            return zeros != libc::MAP_FAILED;
-        }
-        next = &entry.next;
-    }
-    false
 }
 
 #[cfg(test)]
@@ -301,7 +254,7 @@ mod tests {
         head.read(0, &mut bytes);
         assert_eq!((&bytes, head.is_lost()), (b"ap", false));
         drop(ring);
-        assert!(!Mapping::new(&file, 2)?.is_lost() && !recover(bytes.as_ptr().addr()));
+        assert!(!Mapping::new(&file, 2)?.is_lost() && !bus_error::recover(bytes.as_ptr().addr()));
         Ok(())
     }
 }

@@ -1,5 +1,6 @@
 //! Kernel interfaces that need `unsafe` or binary layouts, each behind a safe function.
 
+mod bus_error;
 pub mod clock;
 pub mod fatal;
 pub mod fork;
