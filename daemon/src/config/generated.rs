@@ -7,7 +7,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{check, parse, Problem, Problems, Severity, Source};
+use super::keys::{parse, validate};
+use super::load::verify;
+use super::problem::{Problem, Problems, Severity};
+use super::text::source::{self, Source};
 
 /// What a program needs to know about a file that has passed.
 #[derive(Debug)]
@@ -21,13 +24,13 @@ pub struct Accepted {
 /// Checks the file as `evensongd -t` does. The error has one message for each wrong setting.
 pub fn check(path: &Path) -> Result<Accepted, Vec<String>> {
     let mut spelling = Problems::default();
-    let text = super::read(path).map_err(|error| vec![error])?;
-    check::check(&parse::parse(&text, &Arc::from(path), &mut spelling), &mut spelling);
+    let text = source::read(path).map_err(|error| vec![error])?;
+    validate::check(&parse::parse(&text, &Arc::from(path), &mut spelling), &mut spelling);
     let wrong = messages(&spelling.into_sorted(), Severity::Warning);
     if !wrong.is_empty() {
         return Err(wrong.iter().map(|message| message.replace(", ignored", "")).collect());
     }
-    let outcome = super::verify(Source::File(path.to_owned()), "");
+    let outcome = verify(Source::File(path.to_owned()), "");
     let errors = messages(&outcome.problems, Severity::Flaw);
     let config = outcome.config.filter(|_| errors.is_empty()).ok_or(errors)?;
     let totem = &config.node.totem;

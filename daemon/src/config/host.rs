@@ -8,6 +8,8 @@ use nix::errno::Errno;
 
 use super::lookup::{self, LookUp, Lookups};
 
+/// The key file unless `keyfile` or `key` is set.
+pub const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
 /// Timeout for a batch of lookups whose results are optional.
 const LOOKUP_MAX: Duration = Duration::from_secs(1);
 /// Timeout for a batch of lookups whose results are required. If the first name server is down, the resolver tries the
@@ -15,7 +17,7 @@ const LOOKUP_MAX: Duration = Duration::from_secs(1);
 const REQUIRED_LOOKUP_MAX: Duration = Duration::from_secs(15);
 
 /// The default files of the cluster key in corosync and openais.
-const KEY_FILES: [&str; 2] = [super::crypto::DEFAULT_KEY_FILE, "/etc/ais/authkey"];
+const KEY_FILES: [&str; 2] = [DEFAULT_KEY_FILE, "/etc/ais/authkey"];
 
 /// This file contains `1` while the kernel is in FIPS mode.
 const FIPS_FLAG: &str = "/proc/sys/crypto/fips_enabled";

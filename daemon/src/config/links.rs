@@ -4,7 +4,8 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use evensong_core::links::Link;
 
-use super::{DaemonConfig, Host};
+use super::host::Host;
+use super::load::DaemonConfig;
 use crate::net::links::one;
 
 /// The links of a node that runs without a network: one for each address in its nodelist entry, or one loopback link if

@@ -8,11 +8,16 @@ mod legacy;
 mod meaning;
 
 use std::net::IpAddr;
+use std::path::Path;
+use std::sync::Arc;
 
+use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 
+use super::load::{load_text, Outcome};
 use super::*;
 use crate::log::{Debug, Level};
+use crate::net::TransportKind;
 
 const GOOD: &str = "\
 totem {

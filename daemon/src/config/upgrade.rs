@@ -10,12 +10,15 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::check::is_address;
-use super::keys::{kind, Kind, OBSOLETE};
-use super::nodes::LINKS_MAX;
-use super::parse::{self, Entry, Section};
+use super::keys::parse;
+use super::keys::table::{kind, Kind, OBSOLETE};
+use super::keys::tree::{Entry, Section};
+use super::keys::value::is_address;
 use super::problem::{Place, Problem, Problems, Rejected};
-use super::{encoding, legacy, totem, Source, DEFAULT_FILE};
+use super::settings::nodes::LINKS_MAX;
+use super::settings::{legacy, totem};
+use super::text::encoding;
+use super::text::source::{self, Source, DEFAULT_FILE};
 use crate::net::TransportKind;
 
 /// A node for the new nodelist, written `[NAME=]ADDRESS[,ADDRESS...]`.
@@ -60,7 +63,7 @@ pub fn default_file() -> PathBuf {
 /// with multicast, `nodes` are required.
 pub fn upgrade(path: &Path, nodes: &[NewNode]) -> Result<Upgraded, Rejected> {
     let (file, mut problems) = (Place { file: Arc::from(path), line: 0 }, Problems::default());
-    let text = match super::read(path) {
+    let text = match source::read(path) {
         Ok(bytes) => convert(&bytes, &file, nodes, &mut problems),
         Err(error) => {
             problems.error(&file, "", error);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::*;
 use crate::net::compress::{Compression, Model};
 use crate::net::crypto::{Cipher, CryptoConfig, Hash, Key};
-use crate::net::{KnetConfig, LinkMode};
+use crate::net::{KnetConfig, LinkMode, NetConfig};
 
 /// Three nodes on `links`. The `totem` settings start on line 3.
 fn file(totem: &str, links: &[u8]) -> String {
