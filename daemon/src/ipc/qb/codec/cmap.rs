@@ -8,11 +8,48 @@ use evensong_proto::{Status, Value, VALUE_MAX};
 
 use super::{Action, Decoded, Fields, Malformed, Message, STATUS};
 
-pub const TRACK_ADD: u32 = 7;
-pub const TRACK_DELETE: u32 = 8;
 /// The longest valid request of any service but cpg.
 pub const ARGUMENTS_MAX: usize = 296 + VALUE_MAX;
 const KEY_SIZE: usize = 256;
+
+/// The ids of the requests.
+mod request_id {
+    pub const SET: u32 = 0;
+    pub const DELETE: u32 = 1;
+    pub const GET: u32 = 2;
+    pub const ADJUST: u32 = 3;
+    pub const ITERATION_START: u32 = 4;
+    pub const ITERATION_NEXT: u32 = 5;
+    pub const ITERATION_END: u32 = 6;
+    pub const TRACK_ADD: u32 = 7;
+    pub const TRACK_DELETE: u32 = 8;
+    pub const USE_MAP: u32 = 9;
+}
+
+/// The ids of the responses and events.
+pub(super) mod response_id {
+    pub const SET: u32 = 0;
+    pub const DELETE: u32 = 1;
+    pub const GET: u32 = 2;
+    pub const ADJUST: u32 = 3;
+    pub const ITERATION_START: u32 = 4;
+    pub const ITERATION_NEXT: u32 = 5;
+    pub const ITERATION_END: u32 = 6;
+    pub const TRACK_ADD: u32 = 7;
+    pub const TRACK_DELETE: u32 = 8;
+    pub const CHANGE_EVENT: u32 = 9;
+    pub const USE_MAP: u32 = 10;
+}
+
+/// The sizes of the responses and events in bytes, without a variable part.
+mod size {
+    pub const GET: usize = 40;
+    pub const ITERATION_START: usize = 32;
+    pub const ITERATION_NEXT: usize = 304;
+    pub const TRACK_ADD: usize = 32;
+    pub const TRACK_DELETE: usize = 32;
+    pub const CHANGE_EVENT: usize = 336;
+}
 
 pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malformed> {
     let key = || -> Result<String, Malformed> {
@@ -21,24 +58,35 @@ pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malform
     };
     let ask = |request: Request| Action::control(request);
     Ok(match id {
-        0 => {
-            ask(Request::Set { key: key()?, value: value(fields)?.unwrap_or_else(invalid_value) }).answered(id, STATUS)
+        request_id::SET => ask(Request::Set { key: key()?, value: value(fields)?.unwrap_or_else(invalid_value) })
+            .answered(response_id::SET, STATUS),
+        request_id::DELETE => ask(Request::Delete { key: key()? }).answered(response_id::DELETE, STATUS),
+        request_id::GET => {
+            ask(Request::Get { key: key()? }).answered_with(response_id::GET, size::GET, fields.u64(280)?)
         }
-        1 => ask(Request::Delete { key: key()? }).answered(id, STATUS),
-        2 => ask(Request::Get { key: key()? }).answered_with(id, 40, fields.u64(280)?),
-        3 => ask(Request::Adjust { key: key()?, step: fields.u32(280)? as i32 }).answered(id, STATUS),
-        4 => ask(Request::IterationStart { prefix: key()? }).answered(id, 32),
-        5 => ask(Request::IterationNext { iteration: fields.u64(16)? }).answered(id, 304),
-        6 => ask(Request::IterationEnd { iteration: fields.u64(16)? }).answered(id, STATUS),
-        TRACK_ADD => {
+        request_id::ADJUST => {
+            ask(Request::Adjust { key: key()?, step: fields.u32(280)? as i32 }).answered(response_id::ADJUST, STATUS)
+        }
+        request_id::ITERATION_START => ask(Request::IterationStart { prefix: key()? })
+            .answered(response_id::ITERATION_START, size::ITERATION_START),
+        request_id::ITERATION_NEXT => ask(Request::IterationNext { iteration: fields.u64(16)? })
+            .answered(response_id::ITERATION_NEXT, size::ITERATION_NEXT),
+        request_id::ITERATION_END => {
+            ask(Request::IterationEnd { iteration: fields.u64(16)? }).answered(response_id::ITERATION_END, STATUS)
+        }
+        request_id::TRACK_ADD => {
             let (events, mark) = (fields.u32(280)?, fields.u64(288)?);
-            ask(Request::TrackAdd { key: key()?, events, mark }).answered_with(id, 32, mark)
+            ask(Request::TrackAdd { key: key()?, events, mark }).answered_with(
+                response_id::TRACK_ADD,
+                size::TRACK_ADD,
+                mark,
+            )
         }
-        TRACK_DELETE => {
+        request_id::TRACK_DELETE => {
             let mark = fields.u64(16)?;
-            ask(Request::TrackDelete { mark }).answered_with(id, 32, mark)
+            ask(Request::TrackDelete { mark }).answered_with(response_id::TRACK_DELETE, size::TRACK_DELETE, mark)
         }
-        9 => ask(Request::UseMap { map: fields.u32(16)? }).answered(10, STATUS),
+        request_id::USE_MAP => ask(Request::UseMap { map: fields.u32(16)? }).answered(response_id::USE_MAP, STATUS),
         _ => Action::unknown(),
     })
 }
@@ -65,7 +113,7 @@ pub(super) fn answer(out: &mut Message, answer: &Answer, capacity: u64) {
             match capacity {
                 0 => out,
                 _ if capacity < bytes.len() as u64 => out.status(Status::InvalidParam.code()),
-                _ => out.bytes(40, &bytes),
+                _ => out.bytes(size::GET, &bytes),
             }
         }
         Answer::Iteration { iteration } => out.u64(24, *iteration),
@@ -83,7 +131,7 @@ fn name<'a>(out: &'a mut Message, at: usize, key: &str) -> &'a mut Message {
 
 /// Encodes an event.
 pub fn event(out: &mut Message, Event::Changed { mark, event, key, old, new }: &Event) {
-    name(out.start(9, 336), 32, key).u64(24, *mark).u32(296, *event);
+    name(out.start(response_id::CHANGE_EVENT, size::CHANGE_EVENT), 32, key).u64(24, *mark).u32(296, *event);
     for (at, value) in [(304, new), (312, old)] {
         if let Some(value) = value {
             let (bytes, end) = (value.c_bytes(), out.len());

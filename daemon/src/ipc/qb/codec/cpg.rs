@@ -11,10 +11,6 @@ use evensong_proto::{
 
 use super::{Action, Decoded, Fields, Malformed, Message, STATUS};
 
-pub const JOIN: u32 = 0;
-pub const LEAVE: u32 = 1;
-pub const MCAST: u32 = 2;
-const CONFCHG: u32 = 4;
 /// The longest request without its payload.
 pub const ARGUMENTS_MAX: usize = 168;
 const NAME_SIZE: usize = 8 + GROUP_NAME_MAX;
@@ -27,32 +23,91 @@ pub const BUFFER_KEY: u32 = align_of::<u64>() as u32;
 const BUFFER_REQUEST: u32 = BUFFER_KEY + 8;
 pub const BUFFER_PAYLOAD: u32 = BUFFER_REQUEST + MCAST_PAYLOAD;
 
+/// The ids of the requests.
+pub(super) mod request_id {
+    pub const JOIN: u32 = 0;
+    pub const LEAVE: u32 = 1;
+    pub const MCAST: u32 = 2;
+    pub const MEMBERSHIP: u32 = 3;
+    pub const LOCAL_GET: u32 = 4;
+    pub const ITERATION_START: u32 = 5;
+    pub const ITERATION_NEXT: u32 = 6;
+    pub const ITERATION_END: u32 = 7;
+    pub const FINALIZE: u32 = 8;
+    pub const MAP_BUFFER: u32 = 9;
+    pub const UNMAP_BUFFER: u32 = 10;
+    pub const SEND_BUFFER: u32 = 11;
+    pub const FRAGMENT: u32 = 12;
+}
+
+/// The ids of the responses and events.
+pub(super) mod response_id {
+    pub const JOIN: u32 = 0;
+    pub const LEAVE: u32 = 1;
+    pub const MEMBERSHIP: u32 = 3;
+    pub const CONFCHG_EVENT: u32 = 4;
+    pub const DELIVER_EVENT: u32 = 5;
+    pub const LOCAL_GET: u32 = 7;
+    pub const ITERATION_START: u32 = 9;
+    pub const ITERATION_NEXT: u32 = 10;
+    pub const ITERATION_END: u32 = 11;
+    pub const FINALIZE: u32 = 12;
+    pub const TOTEM_CONFCHG_EVENT: u32 = 13;
+    pub const MAP_BUFFER: u32 = 14;
+    pub const UNMAP_BUFFER: u32 = 15;
+    pub const SEND_BUFFER: u32 = 16;
+    pub const FRAGMENT_EVENT: u32 = 17;
+    pub const FRAGMENT: u32 = 18;
+}
+
+/// The sizes of the responses and events in bytes, without a variable part.
+mod size {
+    pub const MEMBERSHIP: usize = 32;
+    pub const CONFCHG_EVENT: usize = 184;
+    pub const DELIVER_EVENT: usize = 184;
+    pub const LOCAL_GET: usize = 32;
+    pub const ITERATION_START: usize = 32;
+    pub const ITERATION_NEXT: usize = 168;
+    pub const TOTEM_CONFCHG_EVENT: usize = 48;
+    pub const FRAGMENT_EVENT: usize = 200;
+}
+
 /// Decodes a request of `len` bytes. `joined` is true if the client is a member of a group.
 #[inline]
 pub(super) fn decode(id: u32, fields: Fields<'_>, len: u32, joined: bool) -> Result<Decoded<'_>, Malformed> {
     let node = Action::node;
     Ok(match id {
-        MCAST => (Action::Node { request: mcast(fields, len)?, payload_at: MCAST_PAYLOAD }, None),
-        JOIN => {
+        request_id::MCAST => (Action::Node { request: mcast(fields, len)?, payload_at: MCAST_PAYLOAD }, None),
+        request_id::JOIN => {
             // Only native clients may set `JOIN_EXPENDABLE`.
             let (pid, flags) = (fields.u32(152)?, fields.u32(160)? & !JOIN_EXPENDABLE);
-            with_group(fields, |group| Request::CpgJoin { pid, group, flags })?.answered(JOIN, STATUS)
+            with_group(fields, |group| Request::CpgJoin { pid, group, flags })?.answered(response_id::JOIN, STATUS)
         }
-        LEAVE => {
+        request_id::LEAVE => {
             let pid = fields.u32(152)?;
-            with_group(fields, |group| Request::CpgLeave { pid, group })?.answered(LEAVE, STATUS)
+            with_group(fields, |group| Request::CpgLeave { pid, group })?.answered(response_id::LEAVE, STATUS)
         }
-        3 => with_group(fields, |group| Request::CpgMembership { group })?.answered(3, 32),
-        4 => node(Request::CpgLocalGet).answered(7, 32),
-        5 => iteration(fields)?.answered(9, 32),
-        6 => node(Request::CpgIterationNext { iteration: fields.u64(16)? }).answered(10, 168),
-        7 => node(Request::CpgIterationEnd { iteration: fields.u64(16)? }).answered(11, STATUS),
-        8 => node(Request::CpgFinalize).answered(12, STATUS),
-        9 => Action::MapBuffer { size: fields.size(16)? as u64, path: fields.text(24, 128)? }.answered(14, STATUS),
-        10 => Action::UnmapBuffer { key: fields.u64(24)? }.answered(15, STATUS),
-        11 if joined => Action::SendBuffer { key: fields.u64(16)? }.answered(16, STATUS),
-        11 => Action::Refuse(Status::NotExist).answered(16, STATUS),
-        12 => Action::Node { request: fragment(fields, len)?, payload_at: FRAGMENT_PAYLOAD }.answered(18, STATUS),
+        request_id::MEMBERSHIP => with_group(fields, |group| Request::CpgMembership { group })?
+            .answered(response_id::MEMBERSHIP, size::MEMBERSHIP),
+        request_id::LOCAL_GET => node(Request::CpgLocalGet).answered(response_id::LOCAL_GET, size::LOCAL_GET),
+        request_id::ITERATION_START => iteration(fields)?.answered(response_id::ITERATION_START, size::ITERATION_START),
+        request_id::ITERATION_NEXT => node(Request::CpgIterationNext { iteration: fields.u64(16)? })
+            .answered(response_id::ITERATION_NEXT, size::ITERATION_NEXT),
+        request_id::ITERATION_END => {
+            node(Request::CpgIterationEnd { iteration: fields.u64(16)? }).answered(response_id::ITERATION_END, STATUS)
+        }
+        request_id::FINALIZE => node(Request::CpgFinalize).answered(response_id::FINALIZE, STATUS),
+        request_id::MAP_BUFFER => Action::MapBuffer { size: fields.size(16)? as u64, path: fields.text(24, 128)? }
+            .answered(response_id::MAP_BUFFER, STATUS),
+        request_id::UNMAP_BUFFER => {
+            Action::UnmapBuffer { key: fields.u64(24)? }.answered(response_id::UNMAP_BUFFER, STATUS)
+        }
+        request_id::SEND_BUFFER if joined => {
+            Action::SendBuffer { key: fields.u64(16)? }.answered(response_id::SEND_BUFFER, STATUS)
+        }
+        request_id::SEND_BUFFER => Action::Refuse(Status::NotExist).answered(response_id::SEND_BUFFER, STATUS),
+        request_id::FRAGMENT => Action::Node { request: fragment(fields, len)?, payload_at: FRAGMENT_PAYLOAD }
+            .answered(response_id::FRAGMENT, STATUS),
         _ => Action::unknown(),
     })
 }
@@ -109,7 +164,9 @@ fn payload(at: u32, len: u32, size: u32) -> Result<Payload, Malformed> {
 
 pub(super) fn answer(out: &mut Message, body: &ReplyBody) {
     match body {
-        ReplyBody::CpgMembership(list) => out.count(24, capped(list).len()).words(32, members(capped(list))),
+        ReplyBody::CpgMembership(list) => {
+            out.count(24, capped(list).len()).words(size::MEMBERSHIP, members(capped(list)))
+        }
         ReplyBody::NodeId(node) => out.u32(24, node.0),
         ReplyBody::Iteration(iteration) => out.u64(24, *iteration),
         ReplyBody::IterationItem { group, node, pid } => name(out, group).words(160, [node.0, *pid]),
@@ -134,14 +191,20 @@ fn name<'a>(out: &'a mut Message, group: &GroupName) -> &'a mut Message {
 /// members, left, joined.
 pub fn confchg(out: &mut Message, change: &CpgConfchg) {
     let lists @ [all, left, joined] = [&change.members, &change.left, &change.joined].map(|list| capped(list));
-    name(out.start(CONFCHG, 184), &change.group).count(160, all.len()).count(168, joined.len()).count(176, left.len());
-    out.words(184, lists.into_iter().flat_map(members));
+    name(out.start(response_id::CONFCHG_EVENT, size::CONFCHG_EVENT), &change.group)
+        .count(160, all.len())
+        .count(168, joined.len())
+        .count(176, left.len());
+    out.words(size::CONFCHG_EVENT, lists.into_iter().flat_map(members));
 }
 
 /// Encodes a membership change of the Totem ring.
 pub fn totem_confchg(out: &mut Message, change: &TotemConfchg) {
     let nodes = capped(&change.members);
-    out.start(13, 48 + 4 * nodes.len()).ring(24, change.ring).count(40, nodes.len()).nodes(44, nodes);
+    out.start(response_id::TOTEM_CONFCHG_EVENT, size::TOTEM_CONFCHG_EVENT + 4 * nodes.len())
+        .ring(24, change.ring)
+        .count(40, nodes.len())
+        .nodes(44, nodes);
 }
 
 /// The encoded group name that every delivery repeats.
@@ -158,7 +221,7 @@ impl Group {
     /// If the encoded event is a configuration change, stores its group name for the following deliveries.
     #[inline]
     pub fn follow(&mut self, event: &[u8]) {
-        if let (Ok(CONFCHG), Ok(name)) = (Fields(event).u32(0), Fields(event).bytes(24, NAME_SIZE)) {
+        if let (Ok(response_id::CONFCHG_EVENT), Ok(name)) = (Fields(event).u32(0), Fields(event).bytes(24, NAME_SIZE)) {
             self.0.copy_from_slice(name);
         }
     }
@@ -166,12 +229,21 @@ impl Group {
     /// Encodes what precedes a message of `len` bytes.
     #[inline]
     pub fn deliver(&self, out: &mut Message, (node, pid): (NodeId, u32), len: u32) {
-        out.start(5, 184).followed_by(len).bytes(24, &self.0).u32(160, len).u32(168, node.0).u32(176, pid);
+        out.start(response_id::DELIVER_EVENT, size::DELIVER_EVENT)
+            .followed_by(len)
+            .bytes(24, &self.0)
+            .u32(160, len)
+            .u32(168, node.0)
+            .u32(176, pid);
     }
 
     /// Encodes what precedes a fragment of `len` bytes.
     pub fn deliver_fragment(&self, out: &mut Message, (node, pid): (NodeId, u32), part: Part, total: u32, len: u32) {
-        out.start(17, 200).followed_by(len).bytes(24, &self.0).u32(160, total).u32(168, len);
+        out.start(response_id::FRAGMENT_EVENT, size::FRAGMENT_EVENT)
+            .followed_by(len)
+            .bytes(24, &self.0)
+            .u32(160, total)
+            .u32(168, len);
         out.u32(176, node.0).u32(184, pid).u32(192, part as u32);
     }
 }

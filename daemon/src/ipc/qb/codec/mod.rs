@@ -35,6 +35,8 @@ pub const MESSAGE_MAX: u32 = (1 << 20) - 16;
 pub const REQUEST_HEADER: u32 = 16;
 /// The size of a response that has only a status.
 const STATUS: usize = 24;
+/// The id of the response to an unknown request.
+const UNKNOWN_RESPONSE: u32 = 0;
 
 /// A request that no library sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -94,7 +96,7 @@ impl<'a> Action<'a> {
     /// A later library may know more requests, so an unknown one gets `CS_ERR_INVALID_PARAM` and the connection stays
     /// open.
     fn unknown() -> Decoded<'a> {
-        Action::Refuse(Status::InvalidParam).answered(0, STATUS)
+        Action::Refuse(Status::InvalidParam).answered(UNKNOWN_RESPONSE, STATUS)
     }
 }
 
@@ -119,7 +121,7 @@ impl Codec {
 
     /// Whether the request with this id has a response.
     pub fn is_call(&self, id: u32) -> bool {
-        self.service != Service::Cpg || id != cpg::MCAST
+        self.service != Service::Cpg || id != cpg::request_id::MCAST
     }
 
     /// How many leading bytes [`Codec::decode`] needs from a request of `len` bytes.
@@ -150,9 +152,13 @@ impl Codec {
             return;
         }
         match (self.service, response.id) {
-            (Service::Cpg, cpg::JOIN | cpg::LEAVE) => self.joined = response.id == cpg::JOIN,
-            (Service::Quorum, quorum::MODEL_RESPONSE) => self.quorum_model = response.argument as u32,
-            (Service::Cmap, cmap::TRACK_ADD | cmap::TRACK_DELETE) => _ = out.u64(24, response.argument),
+            (Service::Cpg, cpg::response_id::JOIN | cpg::response_id::LEAVE) => {
+                self.joined = response.id == cpg::response_id::JOIN
+            }
+            (Service::Quorum, quorum::response_id::MODEL) => self.quorum_model = response.argument as u32,
+            (Service::Cmap, cmap::response_id::TRACK_ADD | cmap::response_id::TRACK_DELETE) => {
+                _ = out.u64(24, response.argument)
+            }
             _ => {}
         }
         // A response that has only a status omits the node's answer, such as the new value after `cmap_inc`.

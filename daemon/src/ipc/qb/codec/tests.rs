@@ -22,7 +22,7 @@ proptest! {
     #[test]
     fn a_payload_lies_within_its_request(len in prop_oneof![0..9_u32, MAX_ATOMIC - 2..MAX_ATOMIC + 3], head in 38..42_u32) {
         let mut request = Message::default();
-        request.start(cpg::MCAST, 40).u32(32, len);
+        request.start(cpg::request_id::MCAST, 40).u32(32, len);
         // `head` is the number of bytes that the request has besides its payload. The arguments need 40.
         let decoded = Codec::new(Service::Cpg).decode(&request, head + len);
         prop_assert_eq!(decoded.is_ok(), head >= 40 && len <= MAX_ATOMIC);
@@ -31,7 +31,8 @@ proptest! {
     #[test]
     fn a_value_never_exceeds_the_callers_buffer(len in 0..9_usize, capacity in 0..9_usize) {
         let (mut out, value) = (Message::default(), Value::Binary(vec![7; len]));
-        cmap::answer(out.start(2, 40), &evensong_proto::cmap::Answer::Value { value }, capacity as u64);
+        let answer = evensong_proto::cmap::Answer::Value { value };
+        cmap::answer(out.start(cmap::response_id::GET, 40), &answer, capacity as u64);
         prop_assert_eq!(out.len(), if len <= capacity { 40 + len } else { 40 });
         // The status at offset 16 is 1 for `CS_OK`.
         prop_assert_eq!(Fields(&out).u32(16)? == 1, capacity == 0 || len <= capacity);
