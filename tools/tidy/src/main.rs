@@ -1,10 +1,12 @@
 //! Checks on the tree itself: every source file starts with a comment on its purpose. No file contains trailing blanks,
-//! a path from a developer's machine, or a marker of unfinished work without an issue number. `crates` and `modules`
-//! enforce the architecture's layers, and `wording` the vocabulary. `links` checks that references to pages resolve.
+//! a path from a developer's machine, or a marker of unfinished work without an issue number. `crates`, `modules`
+//! and `cycles` enforce the architecture's layers, and `wording` the vocabulary. `links` checks that references to
+//! pages resolve.
 //!
 //! Runs as a test of its own package and as a command (`cargo run -p evensong-tidy`).
 
 mod crates;
+mod cycles;
 mod links;
 mod modules;
 mod references;
@@ -50,6 +52,7 @@ fn tree(root: &Path) -> Vec<String> {
         targets.add(&name, text.as_deref().unwrap_or_default());
         texts.extend(text.map(|text| (name, text)));
     }
+    problems.extend(cycles::check(&texts));
     for (name, text) in &texts {
         problems.extend(file(name, text));
         problems.extend(modules::check(name, text));

@@ -9,8 +9,13 @@ use crate::references::References;
 ///
 /// An order has one string for each layer, lowest first. A module may import from lower layers. Within a layer, modules
 /// that are joined by `+` may import each other, and those separated by a space may not.
-const ORDERS: &[(&str, &[&str], &[&str])] =
-    &[("core", &[], CORE), ("core", &["ring"], RING), ("core", &["service", "saf"], SAF), ("daemon", &[], DAEMON)];
+const ORDERS: &[(&str, &[&str], &[&str])] = &[
+    ("core", &[], CORE),
+    ("core", &["ring"], RING),
+    ("core", &["service", "saf"], SAF),
+    ("daemon", &[], DAEMON),
+    ("daemon", &["config"], CONFIG),
+];
 
 const CORE: &[&str] = &[
     "time+seq+run+flight containment",
@@ -51,7 +56,8 @@ const SAF: &[&str] = &[
 ];
 const DAEMON: &[&str] = &[
     "sys version",
-    "log+failures",
+    "failures",
+    "log",
     "wakeup",
     "net ipc",
     "config",
@@ -64,6 +70,17 @@ const DAEMON: &[&str] = &[
     "start",
     "bin",
 ];
+const CONFIG: &[&str] = &[
+    "problem lookup instance",
+    "host",
+    "text",
+    "keys",
+    "settings",
+    "checks",
+    "reload",
+    "load",
+    "generated upgrade links",
+];
 
 /// The only part of the daemon that knows the shared-memory format.
 const NATIVE_IPC: &str = "daemon/src/ipc/native/";
@@ -75,15 +92,17 @@ fn place<'a>(order: &[&'a str], module: &str) -> Option<(usize, &'a str)> {
     groups.find(|(_, group)| group.split('+').any(|name| name == module))
 }
 
-/// The violations in one file.
-pub fn check(name: &str, source: &str) -> Vec<String> {
-    let parts = name.strip_suffix(".rs").and_then(|name| name.split_once("/src/"));
-    let Some((package @ ("core" | "daemon"), path)) = parts else { return Vec::new() };
+/// The crate's directory and the module's path for a source file; `None` for tests and other files.
+pub fn module_of(name: &str) -> Option<(&str, Vec<&str>)> {
+    let (package, path) = name.strip_suffix(".rs")?.split_once("/src/")?;
     let is_root = matches!(path, "lib" | "main");
     let path: Vec<&str> = path.split('/').filter(|part| !is_root && *part != "mod").collect();
-    if path.contains(&"tests") {
-        return Vec::new();
-    }
+    (!path.contains(&"tests")).then_some((package, path))
+}
+
+/// The violations in one file.
+pub fn check(name: &str, source: &str) -> Vec<String> {
+    let Some((package @ ("core" | "daemon"), path)) = module_of(name) else { return Vec::new() };
     let references = match References::of(source, &path) {
         Ok(references) => references,
         Err(error) => return vec![format!("{name}: {error}")],
@@ -181,6 +200,20 @@ mod tests {
         accepts(store, "use super::{lock, object::Object}; use super::super::context::lck;");
         accepts(store, "pub(in crate::service::saf) fn f() {} pub(super) fn g() {}");
         accepts("core/src/service/saf/mod.rs", "use self::{lck, store};");
+    }
+
+    #[test]
+    fn the_stages_of_the_configuration_point_one_way() {
+        let stages = ["text", "keys", "settings", "checks", "reload"];
+        for (index, earlier) in stages.iter().enumerate() {
+            for later in &stages[index + 1..] {
+                let file = |stage| format!("daemon/src/config/{stage}/a.rs");
+                let import = |stage| format!("use crate::config::{stage}::b;");
+                accepts(&file(later), &import(earlier));
+                rejects(&file(earlier), &import(later), &format!("`{earlier}` must not import `{later}`"));
+            }
+        }
+        rejects("daemon/src/config/text/a.rs", "use crate::config::DaemonConfig;", "`DaemonConfig`");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Extracts the names that a Rust source file refers to. It works on tokens, so it sees macro arguments and is not
 //! misled by comments or strings. Items marked `#[cfg(test)]` are skipped.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proc_macro2::{Delimiter, LexError, TokenStream, TokenTree};
 
@@ -10,6 +10,11 @@ use proc_macro2::{Delimiter, LexError, TokenStream, TokenTree};
 pub struct References {
     /// The paths that begin with `crate::` or `super::`, each as its segments from the crate root.
     pub paths: BTreeSet<Vec<String>>,
+    /// The other paths of several segments, each appended to the path of its module. Some name a submodule.
+    pub relative_paths: BTreeSet<Vec<String>>,
+    /// For each name that a `use` introduces, the path that it stands for. Both start at the crate root, so a path into
+    /// another crate looks like one into a submodule that does not exist.
+    pub imports: BTreeMap<Vec<String>, Vec<String>>,
     /// Items of `evensong_shm`; `*` for a glob import or an alias of the crate.
     pub shm_items: BTreeSet<String>,
     pub identifiers: BTreeSet<String>,
@@ -48,6 +53,9 @@ impl References {
                     remaining = rest;
                 }
                 (TokenTree::Ident(word), _) => {
+                    if word == "use" {
+                        self.import(rest, module);
+                    }
                     let (before, path) = tokens.split_at(tokens.len() - rest.len() - 1);
                     let is_continued = before.last_chunk::<2>().is_some_and(|pair| after_separator(pair).is_some());
                     if !is_continued {
@@ -70,6 +78,16 @@ impl References {
         } else if first == "evensong_shm" {
             let paths = after_separator(rest).map_or(vec![Vec::new()], |items| expand(Vec::new(), items));
             self.shm_items.extend(paths.iter().map(|path| path.first().map_or("*", String::as_str).to_owned()));
+        } else if after_separator(rest).is_some() {
+            self.relative_paths.extend(expand(module.to_vec(), tokens));
+        }
+    }
+
+    /// Records the names that a `use` in `module` introduces. `tokens` follow that keyword.
+    fn import(&mut self, tokens: &[TokenTree], module: &[String]) {
+        for (path, alias) in expand_with_aliases(module.to_vec(), tokens) {
+            let Some(name) = alias.or_else(|| path.last().cloned()) else { continue };
+            self.imports.insert([module, &[name]].concat(), path);
         }
     }
 }
@@ -92,21 +110,28 @@ fn after_separator(tokens: &[TokenTree]) -> Option<&[TokenTree]> {
 
 /// Resolves the path at the start of `tokens` relative to `base`. A list yields several paths: `a::{b::c, d}` gives
 /// `a::b::c` and `a::d`.
-fn expand(mut base: Vec<String>, tokens: &[TokenTree]) -> Vec<Vec<String>> {
+fn expand(base: Vec<String>, tokens: &[TokenTree]) -> Vec<Vec<String>> {
+    expand_with_aliases(base, tokens).into_iter().map(|(path, _)| path).collect()
+}
+
+/// Like [`expand`], but each path comes with the name that follows its `as`, if any.
+fn expand_with_aliases(mut base: Vec<String>, tokens: &[TokenTree]) -> Vec<(Vec<String>, Option<String>)> {
     let [first, rest @ ..] = tokens else { return Vec::new() };
     match first {
         TokenTree::Group(list) => {
             let tokens: Vec<TokenTree> = list.stream().into_iter().collect();
-            return tokens.split(|token| is(token, ',')).flat_map(|path| expand(base.clone(), path)).collect();
+            let paths = tokens.split(|token| is(token, ','));
+            return paths.flat_map(|path| expand_with_aliases(base.clone(), path)).collect();
         }
         TokenTree::Ident(word) if word == "crate" => base.clear(),
         TokenTree::Ident(word) if word == "super" => base.truncate(base.len().saturating_sub(1)),
         TokenTree::Ident(word) if word == "self" => {}
         segment => base.push(segment.to_string()),
     }
-    match after_separator(rest) {
-        Some(rest) => expand(base, rest),
-        None => vec![base],
+    match (after_separator(rest), rest) {
+        (Some(rest), _) => expand_with_aliases(base, rest),
+        (None, [TokenTree::Ident(word), alias, ..]) if word == "as" => vec![(base, Some(alias.to_string()))],
+        (None, _) => vec![(base, None)],
     }
 }
 
