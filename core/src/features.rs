@@ -13,7 +13,7 @@ pub struct RingFeatures {
     pub relay: bool,
     /// Whether the token waits at a sender instead of the representative.
     pub sender_hold: bool,
-    /// Whether the token may travel ahead of a visit's frames.
+    /// Whether the token may travel ahead of a visit's frames, and a visit may use the whole window on a long path.
     pub overlap: bool,
     /// Whether some other member obeys backpressure messages.
     pub peer_obeys_backpressure: bool,

@@ -454,7 +454,9 @@ impl<M> Ring<M> {
         self.policy.correct(token, new, quiet);
         self.ordering.correct_flag(token, quiet);
 
-        let ((own_hold, hold), loss) = (self.hold.last_hold(env), self.ordering.count_missing(token.seq, took, env));
+        let overtakes = self.policy.may_have_overtaken(token, env);
+        let loss = self.ordering.count_missing(token.seq, took, overtakes, env);
+        let (own_hold, hold) = self.hold.last_hold(env);
         let took = took.map(|took| took - own_hold);
         let rotation = took.map(|took| Rotation { took, hold, rested: rested.min(took), loss, ..Rotation::default() });
         self.policy.on_requests(token, self.ordering.stable());
@@ -462,12 +464,7 @@ impl<M> Ring<M> {
         if let Some((took, lossless)) = took.zip(self.policy.on_rotation(token, rotation, received, env)) {
             self.sender.on_loaded_rotation(took, lossless && !self.hold.is_idle());
         }
-        self.policy.exchange_feedback(
-            token,
-            self.ordering.missing(self.policy.has_overlapped()),
-            self.membership.view(),
-            env,
-        );
+        self.policy.exchange_feedback(token, self.ordering.missing(overtakes), self.membership.view(), env);
         if let Some((_, payload)) = self.policy.budget(env) {
             self.outbox.regular.resize(payload);
         }
@@ -487,8 +484,10 @@ impl<M> Ring<M> {
         let budget = self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
         let limit = Sent { frames, bytes: if self.outbox.regular.is_empty() { budget } else { budget / 2 } };
         let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
-        let first_new = outputs.len();
+        // Relayed frames of earlier visits must stay ahead of the token. If it passed them again, they would seem lost.
+        let first_new = self.mark_for_overlap(&token, outputs);
         self.send_new(&mut token, frames, resent, outputs);
+        let new_outputs = self.mark_for_overlap(&token, outputs) - first_new;
 
         let (env, sent, queue) = (&self.env, self.policy.sent().frames, &mut self.outbox.regular);
         queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));
@@ -530,8 +529,16 @@ impl<M> Ring<M> {
         let overtakes = token.as_ref().is_some_and(|token| token.overlaps);
         self.end_visit(token, outputs);
         if overtakes {
-            outputs.make_contiguous()[first_new..].rotate_right(1);
+            outputs.make_contiguous()[first_new..].rotate_left(new_outputs);
         }
+    }
+
+    /// The position in `outputs` behind all frames so far. While visits overlap, those include the buffered ones.
+    fn mark_for_overlap(&mut self, token: &Token, outputs: &mut Outputs) -> usize {
+        if token.overlaps {
+            self.ordering.forwarder.flush(&self.env, outputs);
+        }
+        outputs.len()
     }
 
     /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns how many it sent.

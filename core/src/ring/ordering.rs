@@ -196,9 +196,11 @@ impl<M> Ordering<M> {
 
     /// Counts this visit for each missing frame up to `last`, and returns the newly lost frames. A frame counts as lost
     /// at the second visit, because at the first the token may merely have overtaken it. `took` is the duration of the
-    /// rotation, or `None` for a ring's first token.
-    pub fn count_missing(&mut self, last: Seq, took: Option<Span>, env: &Env) -> Loss {
-        self.request_after = request_after(took.filter(|_| env.is_all_evensong()), env.config.miss_count_const);
+    /// rotation, or `None` for a ring's first token. If the token `overtakes` frames on purpose, none is requested at
+    /// the first visit, whatever `miss_count_const` says.
+    pub fn count_missing(&mut self, last: Seq, took: Option<Span>, overtakes: bool, env: &Env) -> Loss {
+        let miss_count = env.config.miss_count_const.max(1 + u32::from(overtakes));
+        self.request_after = request_after(took.filter(|_| env.is_all_evensong()), miss_count);
         let (mut loss, mut burst, mut missing) = (Loss::default(), 0, Vec::new());
         let mut old = self.missing.iter().peekable();
         self.live().each_missing(last, MISSING_MAX, |seq| {

@@ -9,12 +9,18 @@
 //! duration of a rotation now measures the load of the rotation before it. All members must know that, so the choice is
 //! a flag in the token.
 
-use super::congestion::RotationLoad;
+use super::congestion::Rotation;
+use super::terms::PROMPT;
 use crate::seq::Seq;
+use crate::time::Span;
 
 /// Overlapping ends after this many rotations that do not gain from it. One of them may only mean that the senders were
 /// waiting for the delivery of their messages.
 const GRACE_ROTATIONS: u32 = 4;
+
+/// The longest rotation with which visits overlap. A safe message then waits for up to four rotations, and that wait
+/// must not look like a stall to membership.
+const ROTATION_MAX: Span = Span(PROMPT.0 / 4);
 
 /// The frames after `since`, up to `until`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,25 +56,24 @@ impl Overlap {
         self.on
     }
 
-    /// Whether the token may have overtaken frames of the last rotation.
-    pub fn has_overlapped(&self) -> bool {
-        self.has_overlapped
-    }
-
-    /// Records a token with this `seq` and `flag`, and returns the frames behind which it has waited. The first token
-    /// that overtakes frames has waited behind none, and so measures nothing.
-    pub fn on_token(&mut self, seq: Seq, flag: bool) -> Option<Frames> {
+    /// Records a token with this `seq`, and returns the frames behind which it has waited. The first token that
+    /// `overtakes` frames has waited behind none, and so measures nothing.
+    pub fn on_token(&mut self, seq: Seq, overtakes: bool) -> Option<Frames> {
         let (previous, had_overlapped) = (self.frames, self.has_overlapped);
-        (self.frames, self.has_overlapped) = (Frames { since: previous.until, until: seq }, flag || self.on);
+        (self.frames, self.has_overlapped) = (Frames { since: previous.until, until: seq }, overtakes);
         match self.has_overlapped {
             true => had_overlapped.then_some(previous),
             false => Some(self.frames),
         }
     }
 
-    /// Records a measured load. Overlapping gains if it has several large visits.
-    pub fn on_load(&mut self, load: &RotationLoad) {
-        self.wanted_for = if load.large_visits > 1 { GRACE_ROTATIONS } else { self.wanted_for.saturating_sub(1) };
+    /// Records a measured rotation. Overlapping gains if it has several large visits.
+    pub fn on_rotation(&mut self, rotation: &Rotation) {
+        self.wanted_for = match rotation.load.large_visits {
+            _ if rotation.took > ROTATION_MAX => 0,
+            0 | 1 => self.wanted_for.saturating_sub(1),
+            _ => GRACE_ROTATIONS,
+        };
         self.wish = Some(self.wanted_for > 0);
     }
 
@@ -83,19 +88,24 @@ impl Overlap {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ring::congestion::RotationLoad;
+
+    fn rotation(large_visits: u32, ms: u64) -> Rotation {
+        let load = RotationLoad { large_visits, ..RotationLoad::default() };
+        Rotation { load, took: Span::from_millis(ms), ..Rotation::default() }
+    }
 
     /// Plays a visit after a rotation with this number of large visits, and returns the token's new flag.
     fn visit(overlap: &mut Overlap, flag: bool, large_visits: u32) -> bool {
-        overlap.on_load(&RotationLoad { large_visits, ..RotationLoad::default() });
+        overlap.on_rotation(&rotation(large_visits, 10));
         overlap.exchange(flag, true)
     }
 
     #[test]
     fn an_overtaking_token_measures_the_frames_of_the_rotation_before() {
         let mut overlap = Overlap::new(Seq(0));
-        let measured = [(10, false), (20, true), (30, true), (40, false), (50, false)].map(|(seq, flag)| {
-            let frames = overlap.on_token(Seq(seq), flag);
-            overlap.exchange(flag, true);
+        let measured = [(10, false), (20, true), (30, true), (40, true), (50, false)].map(|(seq, overtakes)| {
+            let frames = overlap.on_token(Seq(seq), overtakes);
             frames.map(|frames| (frames.since.0, frames.until.0))
         });
         assert_eq!(measured, [Some((0, 10)), None, Some((10, 20)), Some((20, 30)), Some((40, 50))]);
@@ -109,6 +119,15 @@ mod tests {
             flag
         });
         assert_eq!(flags, [false, true, true, true, true, true, true, false]);
+    }
+
+    #[test]
+    fn a_slow_rotation_ends_overlapping_at_once() {
+        let mut overlap = Overlap::new(Seq(0));
+        assert!(visit(&mut overlap, false, 3));
+        overlap.on_rotation(&rotation(3, 400));
+        assert!(!overlap.exchange(true, true));
+        assert!(!visit(&mut overlap, false, 1));
     }
 
     #[test]

@@ -81,6 +81,7 @@ pub struct SendPolicy {
     capacity: Option<u64>,
     relay: Relay,
     overlap: Overlap,
+    route: Route,
     /// The bytes per rotation above which some member loses frames: the lowest overflow limit of any member.
     limit: u64,
     /// The load of the last measured rotation.
@@ -122,6 +123,7 @@ impl SendPolicy {
             capacity: None,
             relay: Relay::default(),
             overlap: Overlap::new(env.rules.start()),
+            route: Route::default(),
             limit: u64::MAX,
             load: RotationLoad::default(),
             many_small_visits: false,
@@ -157,7 +159,8 @@ impl SendPolicy {
 
     /// Derives the bounds again. This must follow any change of the configuration, the features or the sizes.
     pub fn configure(&mut self, env: &Env) {
-        let route = Route { is_long: self.path.is_long(), is_relayed: self.relay.is_on() };
+        let route = Route::new(self.path.is_long(), self.relay.is_on(), env);
+        self.route = route;
         let (bounds, large_frames) = bounds(self.frame_size, self.socket_buffers, self.bounds.receivers, route, env);
         let old = std::mem::replace(&mut self.bounds, bounds);
         if std::mem::replace(&mut self.large_frames, large_frames) == large_frames {
@@ -192,10 +195,15 @@ impl SendPolicy {
         self.controller.share(self.load.competitors + 1, &self.bounds).min(self.largest_visit())
     }
 
-    /// While visits overlap, a node sends its next one before it can notice that the last has not drained. The senders
-    /// therefore share the limit of one visit, and each gets at most half of it.
+    /// The senders share the limit of one visit if their visits can meet in one queue. While visits overlap, each gets
+    /// at most half of it, because a node sends its next visit before it can notice that the last has not drained.
     fn largest_visit(&self) -> u32 {
-        let parts = if self.overlap.is_on() { (self.load.competitors + 1).max(2) } else { 1 };
+        let senders = self.load.competitors + 1;
+        let parts = match self.overlap.is_on() {
+            true => senders.max(2),
+            false if self.route.is_single_copy => senders,
+            false => 1,
+        };
         (self.bounds.visit / parts).max(self.bounds.visit.min(MAX_MESSAGES))
     }
 
@@ -235,9 +243,9 @@ impl SendPolicy {
         }
     }
 
-    /// Whether the token may have overtaken frames of the last rotation.
-    pub fn has_overlapped(&self) -> bool {
-        self.overlap.has_overlapped()
+    /// Whether an arriving token may have overtaken frames of the last rotation on purpose.
+    pub fn may_have_overtaken(&self, token: &Token, env: &Env) -> bool {
+        token.overlaps && env.features.overlap || self.overlap.is_on()
     }
 
     /// Reports an arriving token's retransmit requests to the controller. All members have the frames up to `stable`.
@@ -261,8 +269,8 @@ impl SendPolicy {
         received: impl FnOnce(Frames) -> I,
         env: &Env,
     ) -> Option<bool> {
-        let frames @ Frames { since, until } =
-            self.overlap.on_token(token.seq, token.overlaps && env.features.overlap)?;
+        let overlapped = self.may_have_overtaken(token, env);
+        let frames @ Frames { since, until } = self.overlap.on_token(token.seq, overlapped)?;
         let (rotation, lossless) = (rotation?, since.is_up_to(token.aru));
         let load = RotationLoad::of(env.me, until.distance_from(since).min(WINDOW), received(frames), self.share(env));
         if load.frames - load.own >= LOADED {
@@ -272,16 +280,8 @@ impl SendPolicy {
         self.many_small_visits = lossless && load.frames as usize > LARGE_RING && load.largest < LARGE_VISIT;
         let (number, shared) =
             (token.token_seq.0 / (self.bounds.receivers as u32 + 1), env.now < self.light.shared_until);
-        let rotation = Rotation {
-            number,
-            load,
-            lossless,
-            shared,
-            relayed: self.relay.is_on(),
-            overlapped: self.has_overlapped(),
-            ..rotation
-        };
-        self.overlap.on_load(&load);
+        let rotation = Rotation { number, load, lossless, shared, relayed: self.relay.is_on(), overlapped, ..rotation };
+        self.overlap.on_rotation(&rotation);
         let was_long = self.path.is_long();
         self.controller.on_rotation(&rotation, &mut self.path, &self.bounds, env.now);
         if env.features.relay && env.config.relay {
@@ -478,18 +478,28 @@ fn receive_window(size: FrameSize, buffer: u32, env: &Env) -> u32 {
 }
 
 /// How large visits travel.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Route {
     is_long: bool,
-    is_relayed: bool,
+    /// Whether a visit may use the whole window. One sender needs that on a long path.
+    is_wide: bool,
+    /// Whether a visit counts as one copy, because it is relayed. Only a wide route gains from the larger visits.
+    is_single_copy: bool,
+}
+
+impl Route {
+    fn new(is_long: bool, is_relayed: bool, env: &Env) -> Route {
+        let is_wide = is_long && env.features.overlap;
+        Route { is_long, is_wide, is_single_copy: is_wide && is_relayed }
+    }
 }
 
 /// The bounds of a ring, and whether its frames may span many datagrams.
 fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, route: Route, env: &Env) -> (Bounds, bool) {
-    let Route { is_long, is_relayed } = route;
+    let Route { is_long, is_wide, is_single_copy } = route;
     let (config, large_frames) = (&env.config, size.is_large(env.features.all_evensong));
     let (window, visit) = match env.features.adaptive_window {
-        Some(window) if is_long => (window, size.convert(config.long_visit_max, ADAPTIVE_MAX.1)),
+        Some(window) if is_wide => (window, size.convert(config.long_visit_max, ADAPTIVE_MAX.1)),
         Some(window) => (window, size.convert(config.adaptive_max.1, ADAPTIVE_MAX.1)),
         None => (config.window_size, config.max_messages),
     };
@@ -512,8 +522,7 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, route: R
     // survives that wherever corosync's does. The exception is not made if the failure timeout is below its default.
     let lease = env.terms.filter(|terms| is_long && !terms.is_shortened()).map_or(Span(0), Terms::lease);
     let usual = u64::from(MAX_MESSAGES) * u64::from(size.configured);
-    // A link carries one copy of a relayed frame. Only a long path gains from the larger visits that this allows.
-    let copies = if is_long && is_relayed { 1 } else { receivers };
+    let copies = if is_single_copy { 1 } else { receivers };
     (bounds.draining_within(copies, Span(bounds.timeout.0 / 3 * 2), usual, lease), large_frames)
 }
 

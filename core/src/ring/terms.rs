@@ -7,6 +7,9 @@
 use crate::config::{FailureConfig, Inherited, NodeConfig};
 use crate::time::{Instant, Span};
 
+/// A rotation that takes longer than this is late. A node marks the token if its last productive visit is longer ago
+/// than this. The time is fixed, because it must fit into the 2 s by which a gap may exceed the failure timeout.
+pub const PROMPT: Span = Span::from_millis(1000);
 /// The longest tick. It follows no timeout, because the contract's fixed times (a return within 3 s, and a gap of at
 /// most 2 s beyond the failure timeout) apply to every timeout.
 const TICK_MAX: Span = Span::from_millis(200);

@@ -48,8 +48,8 @@ pub const PLANNED_RING: u64 = 1 << 12;
 /// Flag: the node lets the token wait at a sender instead of the representative, and asks that member for it. It reads
 /// and writes the token's trailer for this (see `ring::hold`).
 pub const SENDER_HOLD: u64 = 1 << 13;
-/// Flag: the node measures rotations correctly while the token travels ahead of the frames (see `ring::overlap`). It
-/// implies [`CONGESTION_CONTROL`].
+/// Flag: the node measures rotations correctly while the token travels ahead of the frames (see `ring::overlap`),
+/// and lets a visit use the whole window on a long path. It implies [`CONGESTION_CONTROL`].
 pub const OVERLAP: u64 = 1 << 14;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;

@@ -222,6 +222,7 @@ mod tests {
             limit: None,
             light: NodeId(0),
             relay: false,
+            overlaps: false,
             withholder: NodeId(0),
             holder: NodeId(0),
             rested: 0,

@@ -3,6 +3,7 @@
 
 use evensong_sim::failover;
 use evensong_sim::knet::{over_knet, KnetOptions};
+use evensong_sim::measure::Totals;
 use evensong_sim::options::{Options, Reshape};
 use evensong_sim::scenario::Scenario;
 use evensong_sim::shaper::{Shape, Side};
@@ -50,7 +51,7 @@ fn visits_overlap_only_with_several_senders_and_the_support_of_all_members() {
 
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
-fn a_sender_that_remains_alone_stops_overlapping_and_fills_its_link() {
+fn a_sender_that_remains_alone_stops_overlapping_and_is_as_fast_as_on_a_new_ring() {
     let mut scenario = Scenario::loaded(floods(3, 3, false), 2000);
     for sender in [1, 2] {
         scenario.world.workload.programs[sender].spec.count = scenario.program(sender).stats.sent;
@@ -58,7 +59,46 @@ fn a_sender_that_remains_alone_stops_overlapping_and_fills_its_link() {
     scenario.run(8000);
     let overlapping = scenario.world.checker.overlapping;
     let percent = percent_of_a_link(&mut scenario);
-    assert!(overlapping > 0 && scenario.world.checker.overlapping == overlapping && percent >= 80, "{percent} %");
+    assert!(overlapping > 0 && scenario.world.checker.overlapping == overlapping);
+    let usual = percent_of_a_link(&mut Scenario::loaded(floods(3, 1, false), 2000));
+    assert!(10 * percent >= 9 * usual, "{percent} % instead of {usual} %");
+}
+
+/// A frame that the token has overtaken on purpose must never count as lost.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn overlapping_visits_cause_no_retransmissions() {
+    for (nodes, senders) in [(3, 3), (3, 2), (6, 2), (6, 4)] {
+        let scenario = Scenario::loaded(floods(nodes, senders, false), 6000);
+        let totals = Totals::of(&scenario.world);
+        assert!(scenario.world.checker.overlapping > 0 && totals.retransmits == 0, "{senders} of {nodes}: {totals:?}");
+    }
+}
+
+/// With this setting, a member still requests frames if visits have overlapped for only a part of a rotation.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn a_miss_count_of_one_causes_few_retransmissions() {
+    let mut options = floods(3, 3, false);
+    options.totem.miss_count_const = Some(1);
+    let totals = Totals::of(&Scenario::loaded(options, 6000).world);
+    assert!(totals.retransmits * 100 < totals.frames, "{totals:?}");
+}
+
+/// A rotation takes a second or more on the slowest of these links, and a safe message needs several.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn floods_of_safe_messages_keep_the_ring_on_slow_links() {
+    for (nodes, mbit) in [(3, 1), (8, 2), (8, 5), (8, 10)] {
+        let mut options = floods(nodes, nodes, true);
+        options.shapes.iter_mut().for_each(|links| links.shape.mbit = mbit);
+        let mut scenario = Scenario::loaded(options, 0);
+        // The flow-control checker tolerates such waits only during a cut, so add one that drops nothing.
+        scenario.world.network.set_cut(0, 0, true);
+        scenario.run(30_000);
+        assert_eq!(scenario.world.checker.most_removals(), 0, "{nodes} nodes, {mbit} Mbit/s");
+        scenario.end();
+    }
 }
 
 /// The checkers compare the deliveries of all nodes, and check that every member had each safe message.

@@ -12,13 +12,10 @@
 use evensong_proto::ids::NodeId;
 
 use crate::ring::ordering::Reach;
+use crate::ring::terms::PROMPT;
 use crate::seq::Seq;
-use crate::time::{Instant, Span};
+use crate::time::Instant;
 use crate::wire::token::Token;
-
-/// A rotation that takes longer than this is late. A node marks the token if its last productive visit is longer ago
-/// than this. The time is fixed, because it must fit into the 2 s by which a gap may exceed the failure timeout.
-const PROMPT: Span = Span::from_millis(1000);
 
 #[derive(Clone, Copy, Debug)]
 struct Visit {
@@ -109,6 +106,7 @@ impl Visits {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::time::Span;
 
     fn at(ms: u64) -> Instant {
         Instant(0) + Span::from_millis(ms)
