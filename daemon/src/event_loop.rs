@@ -12,7 +12,6 @@
 //! pauses, `state` the statistics dump, and `sentinel` the child process that reports a crash or stall to the others.
 
 mod arrivals;
-mod calls;
 mod clock;
 mod delays;
 mod drain;
@@ -44,7 +43,6 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 
-use self::calls::Calls;
 use self::clock::Clock;
 use self::delays::Delays;
 use self::duty_cycle::DutyCycle;
@@ -173,7 +171,6 @@ pub struct EventLoop<S: Environment> {
     env: S,
     clock: Clock,
     neighbour: Neighbour,
-    calls: Calls,
     /// How long the next spin for work may last. `adapt_spin_time` adjusts it.
     spin: Duration,
     duty_cycle: DutyCycle,
@@ -213,7 +210,6 @@ impl<S: Environment> EventLoop<S> {
         let now = Instant::now();
         Ok(EventLoop {
             neighbour: Neighbour::default(),
-            calls: Calls::default(),
             spin: ipc.limits().spin_max,
             duty_cycle: DutyCycle::new(now, cpu_time()),
             served: [0; 2],
@@ -423,9 +419,6 @@ impl<S: Environment> EventLoop<S> {
             self.served[0] = self.served[0].saturating_add(served.requests);
             let took = served.requests > 0;
             worked |= took;
-            if let Some(client) = self.ipc.clients.get(id).filter(|_| took) {
-                self.calls.on_request(client.connection.is_call_and_reply());
-            }
             paced |= served.wait == Some(Wait::Paced);
             // A client whose request is blocked is not idle, so its idle count is held at 1. A count of 0 marks a
             // client that was served in this pass, for the sort below.
@@ -476,8 +469,7 @@ impl<S: Environment> EventLoop<S> {
         let limit = self.spin;
         let (mut next_poll, handled) = (SPIN_POLL, self.events_handled);
         let ready = |(id, _): &(ClientId, u32)| self.ipc.clients.get(*id).is_some_and(|client| client.wait.is_none());
-        let shares_cpu_with_client = self.neighbour.shares_cpu_with_client() || !self.calls.may_spin();
-        if !self.active.iter().any(ready) || !self.node.has_token() || shares_cpu_with_client {
+        if !self.active.iter().any(ready) || !self.node.has_token() || self.neighbour.shares_cpu_with_client() {
             return Ok(false);
         }
         loop {
@@ -485,16 +477,12 @@ impl<S: Environment> EventLoop<S> {
                 std::hint::spin_loop();
             }
             if self.ipc.has_reports() || self.any_request_pending() || self.has_frames() {
-                self.calls.on_work_found();
                 self.spin = (limit * 2).min(self.ipc.limits().spin_max);
                 return Ok(true);
             }
             let spun = start.elapsed();
             self.ipc.clients.poll_deferred(start + spun);
             if spun >= limit && !self.ipc.clients.has_deferred() {
-                if limit == self.ipc.limits().spin_max && self.calls.on_spin_failed() {
-                    self.neighbour.move_to_other_cpu();
-                }
                 // An epoll event may leave work that only a full iteration does, such as closing a faulty connection.
                 return Ok(self.events_handled != handled);
             }

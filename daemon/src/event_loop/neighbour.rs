@@ -37,7 +37,7 @@ impl Neighbour {
     }
 
     /// Moves to another CPU, unless the loop has just moved.
-    pub fn move_to_other_cpu(&mut self) {
+    fn move_to_other_cpu(&mut self) {
         if self.moved.is_some_and(|at| at.elapsed() < MOVE_INTERVAL) {
             return;
         }
