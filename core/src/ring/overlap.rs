@@ -38,6 +38,8 @@ pub struct Overlap {
     frames: Frames,
     /// Whether any of its visits overlapped.
     has_overlapped: bool,
+    /// How long it took, without holds and rests.
+    busy: Span,
     /// The rotations for which this node still wants visits to overlap.
     wanted_for: u32,
     /// The value to which this node wants to set the flag at this visit.
@@ -48,7 +50,7 @@ impl Overlap {
     /// The state on a ring whose first frame follows `start`.
     pub fn new(start: Seq) -> Overlap {
         let frames = Frames { since: start, until: start };
-        Overlap { on: false, frames, has_overlapped: false, wanted_for: 0, wish: None }
+        Overlap { on: false, frames, has_overlapped: false, busy: Span::ZERO, wanted_for: 0, wish: None }
     }
 
     /// Whether the latest visit overlaps.
@@ -65,6 +67,15 @@ impl Overlap {
             true => had_overlapped.then_some(previous),
             false => Some(self.frames),
         }
+    }
+
+    /// Overlapping rotations share their queues, so short and long ones alternate, and a short one makes the links seem
+    /// much faster than they are. Such a rotation therefore counts with the mean of its time and the previous one's.
+    pub fn even_out(&mut self, rotation: Rotation) -> Rotation {
+        let busy = rotation.took - rotation.hold - rotation.rested;
+        let previous = std::mem::replace(&mut self.busy, busy);
+        let took = if rotation.overlapped { rotation.took - busy + (busy + previous) / 2 } else { rotation.took };
+        Rotation { took, ..rotation }
     }
 
     /// Records a measured rotation. Overlapping gains if it has several large visits.
@@ -109,6 +120,14 @@ mod tests {
             frames.map(|frames| (frames.since.0, frames.until.0))
         });
         assert_eq!(measured, [Some((0, 10)), None, Some((10, 20)), Some((20, 30)), Some((40, 50))]);
+    }
+
+    #[test]
+    fn a_short_overlapping_rotation_does_not_pass_for_a_fast_link() {
+        let mut overlap = Overlap::new(Seq(0));
+        let took = [(100, false), (10, true), (110, true), (6, true), (6, false)]
+            .map(|(ms, overlapped)| overlap.even_out(Rotation { overlapped, ..rotation(2, ms) }).took.as_millis());
+        assert_eq!(took, [100, 55, 60, 58, 6]);
     }
 
     #[test]

@@ -41,8 +41,6 @@ struct Sample {
     rate: u64,
     /// Whether any of these rotations lost frames.
     lossy: bool,
-    /// While visits overlap, the frames and the duration of a rotation that awaits its partner.
-    unpaired: Option<(u32, Span)>,
 }
 
 /// One node's part in the choice.
@@ -119,18 +117,11 @@ impl Relay {
             self.sample = Sample::default();
             return;
         }
-        // Overlapping rotations share their queues, so a single one can seem much faster than the links are.
-        let (frames, took) = match self.sample.unpaired.take() {
-            Some((frames, earlier)) => (frames + load.frames, earlier + took),
-            None if overlapped => return self.sample.unpaired = Some((load.frames, took)),
-            None => (load.frames, took),
-        };
         self.relayed_rotations += u32::from(self.on);
         let sample = Sample {
             rotations: self.sample.rotations + 1,
-            rate: self.sample.rate.max(u64::from(frames) * 1_000_000_000 / took.0.max(1)),
+            rate: self.sample.rate.max(u64::from(load.frames) * 1_000_000_000 / took.0.max(1)),
             lossy: self.sample.lossy || !lossless,
-            unpaired: None,
         };
         let is_far_slower = self.on && sample.rotations > 1 && 2 * sample.rate < self.direct_rate;
         if sample.rotations < SAMPLE_ROTATIONS && !is_far_slower {

@@ -270,6 +270,7 @@ impl SendPolicy {
         env: &Env,
     ) -> Option<bool> {
         let overlapped = self.may_have_overtaken(token, env);
+        let rotation = rotation.map(|rotation| self.overlap.even_out(Rotation { overlapped, ..rotation }));
         let frames @ Frames { since, until } = self.overlap.on_token(token.seq, overlapped)?;
         let (rotation, lossless) = (rotation?, since.is_up_to(token.aru));
         let load = RotationLoad::of(env.me, until.distance_from(since).min(WINDOW), received(frames), self.share(env));
@@ -280,7 +281,7 @@ impl SendPolicy {
         self.many_small_visits = lossless && load.frames as usize > LARGE_RING && load.largest < LARGE_VISIT;
         let (number, shared) =
             (token.token_seq.0 / (self.bounds.receivers as u32 + 1), env.now < self.light.shared_until);
-        let rotation = Rotation { number, load, lossless, shared, relayed: self.relay.is_on(), overlapped, ..rotation };
+        let rotation = Rotation { number, load, lossless, shared, relayed: self.relay.is_on(), ..rotation };
         self.overlap.on_rotation(&rotation);
         let was_long = self.path.is_long();
         self.controller.on_rotation(&rotation, &mut self.path, &self.bounds, env.now);
