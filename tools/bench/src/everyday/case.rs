@@ -128,7 +128,7 @@ impl Case {
     /// - Data reaches all nodes after its time on one link and *d*.
     /// - An answer, or the confirmation of a safe message, takes 2 *d*.
     /// - A lone writer needs no other node to order its message, so only its pause and the link limit it. Writers on
-    ///   several nodes each also wait for 2 *d*.
+    ///   several nodes each also wait for 2 *d*. Of two writers, only one must.
     /// - A message costs one packet to each other node, and one acknowledgement from each.
     pub fn metrics(&self) -> Vec<Metric> {
         let metric = |unit, is_rate, limit| Metric { suffix: "", unit, is_rate, limit, gain: self.gain };
@@ -154,7 +154,7 @@ impl Case {
             Pattern::Safe(_) | Pattern::Request => vec![time(2.0 * delay)],
             Pattern::Writer => vec![messages(1e3 / cycle)],
             Pattern::Writers => vec![messages(nodes * 1e3 / (cycle + 2.0 * delay))],
-            Pattern::SiteWriters => vec![messages(2.0 * 1e3 / (cycle + 2.0 * delay))],
+            Pattern::SiteWriters => vec![messages(1e3 / cycle + 1e3 / (cycle + 2.0 * delay))],
         }
     }
 
