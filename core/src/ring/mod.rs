@@ -517,7 +517,9 @@ impl<M> Ring<M> {
         }
 
         let repairs = env.config.cancel_hold_on_retransmit && (resent.frames > 0 || !token.rtr.is_empty());
-        let may_rest = env.features.all_evensong && self.sends_regular() && self.ordering.is_settled(&token);
+        // A resting token would make overlapping senders take turns again.
+        let may_rest =
+            env.features.all_evensong && !token.overlaps && self.sends_regular() && self.ordering.is_settled(&token);
         let visit = Visit {
             complete: token.seq.is_up_to(stable) && !repairs,
             may_rest: may_rest && self.policy.has_spare_share(&self.outbox, env),

@@ -75,8 +75,9 @@ impl Path {
     /// Records a rotation that put `bytes` on the links, all copies counted. `filled` is true if the load came close to
     /// the window.
     pub(super) fn on_rotation(&mut self, rotation: &Rotation, bytes: u64, filled: bool) {
-        let Rotation { hold, rested, number, load, .. } = *rotation;
-        let (took, light) = (rotation.took - rested, load.largest <= LIGHT);
+        let Rotation { hold, rested, number, load, overlapped, .. } = *rotation;
+        // While visits overlap, the token can also wait behind the frames of other rotations.
+        let (took, light) = (rotation.took - rested, load.largest <= LIGHT && !overlapped);
         let mut record = |samples: &mut [Span; SAMPLES], sample: Span| {
             samples.rotate_right(1);
             samples[0] = sample;
@@ -86,7 +87,7 @@ impl Path {
             let sending = scale(bytes, 1_000_000_000, FALLBACK_RATE);
             record(&mut self.lower_bounds, took - hold - Span(sending));
         }
-        if load.frames == 0 && hold == Span::ZERO {
+        if light && load.frames == 0 && hold == Span::ZERO {
             record(&mut self.empty, took);
         }
         self.base = self.base.min(took);
@@ -100,6 +101,22 @@ impl Path {
         let due = Span(self.base.0.saturating_mul(PROBE_AFTER)).clamp(PROBE_AFTER_MIN, PROBE_AFTER_MAX);
         if filled && self.delayed_for >= due && number.is_multiple_of(self.period) {
             (self.probe, self.period) = (PROBE_VISITS, PERIOD_MAX.min(2 * self.period));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rotation_without_new_frames_measures_the_path_only_if_visits_do_not_overlap() {
+        for (overlapped, expected_ms) in [(false, 4), (true, 1)] {
+            let mut path = Path::default();
+            let empty = |ms, overlapped| Rotation { took: Span::from_millis(ms), overlapped, ..Rotation::default() };
+            (0..SAMPLES).for_each(|_| path.on_rotation(&empty(1, false), 0, false));
+            (0..SAMPLES).for_each(|_| path.on_rotation(&empty(4, overlapped), 0, false));
+            assert_eq!(path.base().as_millis(), expected_ms);
         }
     }
 }
