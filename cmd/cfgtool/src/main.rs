@@ -190,7 +190,8 @@ mod tests {
         assert!(both.status && both.brief);
         let last = read("x -s -n --reload -k 7");
         assert_eq!((last.status, last.nodes, last.reload, last.kill), (false, false, false, Some(7)));
-        for bad in ["x -k 0", "x -k -1", "x -a x", "x -a 4294967296", "x -X", "x more"] {
+        assert!(read("x -s more").status);
+        for bad in ["x -k 0", "x -k -1", "x -a x", "x -a 4294967296", "x -X", "x -H 2", "x -k 2 3"] {
             assert!(Arguments::try_parse_from(bad.split(' ')).is_err(), "{bad}");
         }
     }
