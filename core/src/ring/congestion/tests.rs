@@ -269,7 +269,7 @@ fn load_includes_lost_frames_and_light_nodes_do_not_compete() {
     let runs = [(1, 40), (2, 64), (2, 36), (3, 1)].map(|(node, run)| (NodeId(node), run, 0));
     assert_eq!(
         RotationLoad::of(NodeId(1), 191, runs.into_iter(), 100),
-        RotationLoad { frames: 191, own: 40, largest: 150, competitors: 1, ..RotationLoad::default() }
+        RotationLoad { frames: 191, own: 40, largest: 150, large_visits: 2, competitors: 1, ..RotationLoad::default() }
     );
 }
 
