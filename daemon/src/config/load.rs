@@ -89,7 +89,7 @@ pub fn verify(source: Source, ident: &str) -> Outcome {
     load_for(source, ident, &Host::this().verifying(), None)
 }
 
-/// Reads a source for a reload. `before` is the active configuration, from [`active_keys`].
+/// Reads a source for a reload. `before` is the active configuration, from `reload::active_keys`.
 pub fn reload(source: Source, before: &Keys) -> Outcome {
     load_for(source, "", &Host::this(), Some(before))
 }
