@@ -42,7 +42,7 @@ pub const RESERVABLE_UNITS: u32 = 32;
 pub const RESERVABLE_AT: u32 = LARGE.end() - RESERVABLE_UNITS * LOAN_LARGE;
 const RESERVABLE: Class = Class { first: LARGE.first + LARGE.words - 1, words: 1, at: RESERVABLE_AT, ..LARGE };
 /// The length in bytes of the largest block that is allocated from the small units.
-const SMALL_MAX: u32 = LOAN_LARGE / 2 + LOAN_SMALL;
+const SMALL_MAX: u32 = LOAN_LARGE / 2;
 
 impl Class {
     const fn end(self) -> u32 {
@@ -150,6 +150,15 @@ mod tests {
         }
         assert!((0..6).all(|word| Control(&memory).zero_copy_bitmap(word).load(Ordering::Relaxed) == 0));
         assert_eq!(allocate(&memory, 1), Some(Block { at: 0, len: 1 }), "the lowest unit must be used first");
+    }
+
+    /// The first length is that of a message of 32 KiB with its terminating zero.
+    #[test]
+    fn sixty_four_messages_above_32_kib_can_be_in_flight() {
+        for len in [32_769, 40_001] {
+            let (memory, _fd) = Memory::create(Welcome::accept(8 << 20)).expect("shared memory");
+            assert_eq!(std::iter::from_fn(|| allocate(&memory, len)).count(), 64);
+        }
     }
 
     #[test]
