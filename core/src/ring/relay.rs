@@ -101,10 +101,11 @@ impl Relay {
     /// Records a completed rotation. `base` is the duration of a rotation without load.
     pub fn on_rotation(&mut self, rotation: &Rotation, base: Span, now: Instant) {
         let Rotation { took, hold, rested, load, lossless, overlapped, .. } = *rotation;
-        if self.is_idle(took, now) {
-            (self.sample, self.wish) = (Sample::default(), Some(false));
-        }
         if load.largest < LARGE_VISIT {
+            // Only a rotation without load may end relaying for a lull. Beside a load, that would count as a failure.
+            if self.is_idle(took, now) {
+                (self.sample, self.wish) = (Sample::default(), Some(false));
+            }
             return;
         }
         self.loaded_at = now;
@@ -229,6 +230,18 @@ mod tests {
             assert_eq!(resumes(&mut relay.for_next_ring()), [false, has_gained]);
             flood(&mut relay, 500, 2000, [0, 0], 0);
             assert_eq!(resumes(&mut relay), [false, has_gained]);
+        }
+    }
+
+    #[test]
+    fn a_load_that_returns_is_relayed_whatever_the_length_of_the_lull() {
+        for lull in (0..2000).step_by(10) {
+            let mut relay = Relay::default();
+            assert_eq!(flood(&mut relay, 0, 500, [20, 40], 0), [30]);
+            flood(&mut relay, 500, lull, [0, 0], 0);
+            relay.resume(40, Span(0), Instant((500 + lull) * 1_000_000));
+            assert_eq!(flood(&mut relay, 500 + lull, 500, [20, 40], 0), [0; 0], "after {lull} ms");
+            assert!(relay.is_on(), "after {lull} ms");
         }
     }
 
