@@ -62,7 +62,7 @@ fn tree(root: &Path) -> Vec<String> {
     problems
 }
 
-/// The files that git tracks. In a tree without git, all files outside `target` and `vendor`.
+/// The files that git tracks. Without git, all files outside `vendor` that no `.gitignore` names.
 fn names(root: &Path) -> Vec<String> {
     let output = Command::new("git").arg("-C").arg(root).args(["ls-files", "-z"]).output();
     match output {
@@ -76,13 +76,15 @@ fn names(root: &Path) -> Vec<String> {
 }
 
 fn walk(root: &Path, below: &Path) -> Vec<String> {
+    let ignore_file = fs::read_to_string(root.join(below).join(".gitignore")).unwrap_or_default();
+    let ignored =
+        Vec::from_iter(ignore_file.lines().map(|line| line.trim_matches('/')).chain(["target", ".git", "vendor"]));
+    let entries = fs::read_dir(root.join(below)).into_iter().flatten().flatten();
     let mut names = Vec::new();
-    for entry in fs::read_dir(root.join(below)).into_iter().flatten().flatten() {
+    for entry in entries.filter(|entry| !ignored.iter().any(|name| entry.file_name() == *name)) {
         let name = below.join(entry.file_name());
         if entry.path().is_dir() {
-            if !["target", ".git", "vendor"].contains(&entry.file_name().to_string_lossy().as_ref()) {
-                names.extend(walk(root, &name));
-            }
+            names.extend(walk(root, &name));
         } else {
             names.push(name.to_string_lossy().into_owned());
         }
@@ -139,6 +141,20 @@ mod tests {
     fn the_tree_is_tidy() {
         let problems = tree(&root());
         assert!(problems.is_empty(), "{}", problems.join("\n"));
+    }
+
+    #[test]
+    fn a_tree_without_git_is_listed_without_its_ignored_files() {
+        let root = std::env::temp_dir().join(format!("evensong-tidy-{}", std::process::id()));
+        fs::create_dir_all(root.join("fuzz/corpus")).expect("a directory");
+        let files = [(".gitignore", "/hello\n"), ("fuzz/.gitignore", "corpus\n"), ("fuzz/a.rs", "")];
+        for (name, text) in files.into_iter().chain([("hello", ""), ("fuzz/corpus/input", "")]) {
+            fs::write(root.join(name), text).expect("a file");
+        }
+        let mut names = walk(&root, Path::new(""));
+        fs::remove_dir_all(&root).expect("the directory can be removed");
+        names.sort();
+        assert_eq!(names, files.map(|(name, _)| name));
     }
 
     #[test]
