@@ -13,12 +13,9 @@ use crate::{experiments, plot, summary, table};
 /// The directory of the published report and its plots, in the source tree.
 pub const PUBLISHED: &str = "docs/reference/performance";
 pub const JSON: &str = "bench.json";
-const PAGES: [&str; 4] = [
-    "docs/concepts/PERFORMANCE.md",
-    "docs/reference/BENCHMARKS.md",
-    "docs/reference/performance/TABLES.md",
-    "README.md",
-];
+const PAGES: [&str; 3] = ["docs/concepts/PERFORMANCE.md", "docs/reference/BENCHMARKS.md", "README.md"];
+/// This page has the results that the pages above leave out, so that each result stands in one place.
+const APPENDIX: &str = "docs/reference/performance/TABLES.md";
 /// This page shows a report of its own.
 const EXPERIMENTS_PAGE: &str = "docs/concepts/EXPERIMENTS.md";
 const BEGIN: &str = "<!-- bench:";
@@ -86,11 +83,14 @@ pub fn update_docs(root: &Path) -> Result<(), String> {
 
 /// Generates the pages, and the plots that `docs/concepts/PERFORMANCE.md` shows, without writing them.
 fn docs(root: &Path) -> Result<Files, String> {
-    let report = load(&root.join(PUBLISHED).join(JSON))?.for_readers();
+    let published = || load(&root.join(PUBLISHED).join(JSON)).map(Report::for_readers);
+    let (report, mut rest) = (published()?, published()?);
+    rest.rows.retain(|row| !summary::is_documented(row));
     let answers_path = root.join(PUBLISHED).join(experiments::NAME);
     let answers = load(&answers_path.with_extension("json"))?;
     let mut files = Files::new();
-    for (page, report) in PAGES.map(|page| (page, &report)).into_iter().chain([(EXPERIMENTS_PAGE, &answers)]) {
+    let others = [(APPENDIX, &rest), (EXPERIMENTS_PAGE, &answers)];
+    for (page, report) in PAGES.map(|page| (page, &report)).into_iter().chain(others) {
         let path = root.join(page);
         let text = fill(&read(&path)?, report).map_err(|why| format!("{page}: {why}"))?;
         files.push((path, text));

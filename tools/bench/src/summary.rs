@@ -1,7 +1,7 @@
 //! The short tables: a selection of the results for the README, the manual and the end of a run.
 
-use crate::report::{Report, Row};
-use crate::table::{label, limit, short, value, LIMIT};
+use crate::report::{Report, Row, Samples};
+use crate::table::{label, limit, short, value, value_with_range, LIMIT};
 
 /// One line of a table: its title, the key of a section, and the name of a row in that section.
 type Line = (&'static str, &'static str, &'static str);
@@ -173,11 +173,17 @@ fn rows<'a>(report: &'a Report, groups: &'a [&[Line]]) -> impl Iterator<Item = (
     lines.map(|(title, section, name)| (*title, report.rows_of(section).find(|row| row.name == *name)))
 }
 
-/// Title, result, reference and ratio. A reference other than corosync is named.
-fn cells(title: &str, row: &Row) -> [String; 4] {
+/// Whether a table of the documentation has this row.
+pub fn is_documented(row: &Row) -> bool {
+    let mut lines = TABLES.iter().flat_map(|(_, groups)| groups.iter().copied().flatten());
+    lines.any(|(_, section, name)| row.section == *section && row.name == *name)
+}
+
+/// Title, result, reference and ratio. `value` formats a result. A reference other than corosync is named.
+fn cells(title: &str, row: &Row, value: fn(&Samples, &str) -> String) -> [String; 4] {
     let reference = match (&*row.reference_name, value(&row.reference, &row.unit)) {
         (name, figure) if name == "corosync" || row.reference.is_empty() => figure,
-        (name, figure) => format!("{figure} ({})", label(name)),
+        (name, figure) => format!("{}: {figure}", label(name)),
     };
     let ratio = row.ratio.map(|ratio| if ratio < 0.005 { format!("{ratio:.3}") } else { short(ratio) });
     [title.to_owned(), value(&row.ours, &row.unit), reference, ratio.unwrap_or_default()]
@@ -190,7 +196,10 @@ pub fn markdown(name: &str, report: &Report) -> Option<String> {
     let reference = if rows.iter().all(|(_, row)| row.reference_name == "corosync") { "corosync" } else { "reference" };
     let has_limits = !rows.is_empty() && rows.iter().all(|(_, row)| row.limit.is_some());
     let last = |cell: &str| if has_limits { format!(" {cell} |") } else { String::new() };
-    let lines = rows.iter().map(|(title, row)| format!("| {} |{}\n", cells(title, row).join(" | "), last(&limit(row))));
+    // The README only repeats some results, whose ranges are in the manual.
+    let value = if name == "readme" { value } else { value_with_range };
+    let lines =
+        rows.iter().map(|(title, row)| format!("| {} |{}\n", cells(title, row, value).join(" | "), last(&limit(row))));
     let rule = "---|".repeat(4 + usize::from(has_limits));
     Some(format!("| | evensong | {reference} | ratio |{}\n|{rule}\n{}", last(LIMIT), String::from_iter(lines)))
 }
@@ -198,7 +207,8 @@ pub fn markdown(name: &str, report: &Report) -> Option<String> {
 /// The table that ends a run.
 pub fn screen(report: &Report) -> String {
     let header = ["three encrypted nodes, unless stated", "evensong", "corosync", "ratio"].map(str::to_owned);
-    let rows = rows(report, &[FAILOVER, USUAL, EXTREMES, CLASSIC]).filter_map(|(title, row)| Some(cells(title, row?)));
+    let rows =
+        rows(report, &[FAILOVER, USUAL, EXTREMES, CLASSIC]).filter_map(|(title, row)| Some(cells(title, row?, value)));
     let line = |[title, ours, reference, ratio]: [String; 4]| {
         format!("{:<46} {ours:>12} {ratio:>6}  {reference}\n", title.replace('`', ""))
     };
@@ -216,6 +226,14 @@ mod tests {
         let report = Report { rows: vec![row(EVERYDAY[0], Some(2.0)), row(USUAL[0], None)], ..Report::default() };
         let shows_limit = |name| markdown(name, &report).is_some_and(|table| table.ends_with("| 2.00 ms |\n"));
         assert_eq!(["everyday", "headline"].map(shows_limit), [true, false]);
+    }
+
+    #[test]
+    fn the_readme_repeats_only_results_of_the_manual() {
+        assert!(README.iter().all(|(_, section, name)| {
+            let mut manual = TABLES[1..].iter().flat_map(|(_, groups)| groups.iter().copied().flatten());
+            manual.any(|line| (line.1, line.2) == (*section, *name))
+        }));
     }
 
     #[test]

@@ -196,21 +196,27 @@ pub fn limit(row: &Row) -> String {
 }
 
 fn with_unit(value: Option<f64>, unit: &str) -> String {
-    match (value, unit) {
-        (None, _) => "–".to_owned(),
-        (Some(value), "msg/s") => format!("{} {unit}", scaled(value)),
-        (Some(value), "KiB") => format!("{} MiB", short(value / 1024.0)),
-        (Some(value), "us") => format!("{} µs", short(value)),
-        (Some(value), _) => format!("{} {unit}", short(value)),
+    let (number, unit) = for_reading(unit);
+    value.map_or("–".to_owned(), |value| format!("{} {unit}", number(value)))
+}
+
+/// How a short table formats the numbers that are stored in this unit, and the unit that it shows.
+fn for_reading(unit: &str) -> (fn(f64) -> String, &str) {
+    match unit {
+        "msg/s" => (scaled, unit),
+        "KiB" => (|value| short(value / 1024.0), "MiB"),
+        "us" => (short, "µs"),
+        _ => (short, unit),
     }
 }
 
 /// The reported result with its unit, and the range of the runs if they differ.
-fn value_with_range(samples: &Samples, unit: &str) -> String {
+pub fn value_with_range(samples: &Samples, unit: &str) -> String {
     let Some(median) = samples.value() else { return "–".to_owned() };
-    let number = |value: f64| if unit == "msg/s" { scaled(value) } else { short(value) };
+    let (number, unit) = for_reading(unit);
     let (low, high) = samples.range();
-    let spread = if low < high { format!(" ({}–{})", number(low), number(high)) } else { String::new() };
+    let (low, high) = (number(low), number(high));
+    let spread = if low == high { String::new() } else { format!(" ({low}–{high})") };
     let unit = if unit.is_empty() { String::new() } else { format!(" {unit}") };
     format!("{}{unit}{spread}", number(median))
 }
