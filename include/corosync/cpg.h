@@ -69,7 +69,7 @@ enum cpg_guarantee_t {
    */
   CPG_TYPE_AGREED,
   /**
-   * Safe order: agreed order, and delivered only after every member has received the message.
+   * Safe order: agreed order, and delivered only after every node of the ring has received the message.
    */
   CPG_TYPE_SAFE,
 };

@@ -65,7 +65,7 @@ enum evs_guarantee_t {
    */
   EVS_TYPE_AGREED,
   /**
-   * Safe order: agreed order, and delivered only after every member has received the message.
+   * Safe order: agreed order, and delivered only after every node of the ring has received the message.
    */
   EVS_TYPE_SAFE,
 };

@@ -39,7 +39,7 @@ pub struct cs_version_t {
 pub enum cs_dispatch_flags_t {
     /// Wait for one event and deliver it.
     CS_DISPATCH_ONE = 1,
-    /// Deliver all pending events without blocking.
+    /// Deliver all pending events, without waiting for new ones.
     CS_DISPATCH_ALL = 2,
     /// Deliver events until the handle is finalized.
     CS_DISPATCH_BLOCKING = 3,

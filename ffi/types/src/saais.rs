@@ -98,7 +98,7 @@ pub union SaLimitValueT {
 pub enum SaDispatchFlagsT {
     /// Wait for one event and deliver it.
     SA_DISPATCH_ONE = 1,
-    /// Deliver all pending events without blocking.
+    /// Deliver all pending events, without waiting for new ones.
     SA_DISPATCH_ALL = 2,
     /// Deliver events until the handle is finalized.
     SA_DISPATCH_BLOCKING = 3,

@@ -18,7 +18,7 @@ A statically linked client contains upstream's library, so the daemon must imple
 | client linked statically against | served |
 |---|---|
 | openais of July 2005 (evs) and 0.80 to 0.80.6 (evs and cpg), 32-bit and 64-bit | yes, over `libais.socket` |
-| openais 0.70 to 0.78 | in part; see [LEGACY.md](../programming/LEGACY.md) |
+| openais 0.70 to 0.78 | in part; see [FOREIGN-CLIENTS.md](FOREIGN-CLIENTS.md) |
 | corosync 0.92 (evs and cpg), 32-bit and 64-bit | yes, over `libcorosync.socket` |
 | corosync 1 (evs and cpg), 32-bit and 64-bit | yes, over `corosync.ipc` |
 | corosync 3, and 2.4 in part | yes, over [the IPC of libqb](../programming/CLIENTS.md#programs-with-corosyncs-libraries) |

@@ -16,7 +16,7 @@ use crate::{Change, DispatchState, Generation, Instance, List, Message, Mode};
 pub enum cpg_dispatch_t {
     /// Wait for one event and deliver it.
     CPG_DISPATCH_ONE,
-    /// Deliver all pending events without blocking.
+    /// Deliver all pending events, without waiting for new ones.
     CPG_DISPATCH_ALL,
     /// Deliver events until the handle is finalized.
     CPG_DISPATCH_BLOCKING,

@@ -171,7 +171,7 @@ enum SaDispatchFlagsT {
    */
   SA_DISPATCH_ONE = 1,
   /**
-   * Deliver all pending events without blocking.
+   * Deliver all pending events, without waiting for new ones.
    */
   SA_DISPATCH_ALL = 2,
   /**

@@ -120,7 +120,7 @@ enum cs_dispatch_flags_t {
    */
   CS_DISPATCH_ONE = 1,
   /**
-   * Deliver all pending events without blocking.
+   * Deliver all pending events, without waiting for new ones.
    */
   CS_DISPATCH_ALL = 2,
   /**

@@ -39,7 +39,7 @@ enum cpg_dispatch_t {
    */
   CPG_DISPATCH_ONE,
   /**
-   * Deliver all pending events without blocking.
+   * Deliver all pending events, without waiting for new ones.
    */
   CPG_DISPATCH_ALL,
   /**
@@ -127,7 +127,7 @@ enum cpg_guarantee_t {
    */
   CPG_TYPE_AGREED,
   /**
-   * Safe order: agreed order, and delivered only after every member has received the message.
+   * Safe order: agreed order, and delivered only after every node of the ring has received the message.
    */
   CPG_TYPE_SAFE,
 };

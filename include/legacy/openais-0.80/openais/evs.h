@@ -34,7 +34,7 @@ enum evs_dispatch_t {
    */
   EVS_DISPATCH_ONE,
   /**
-   * Deliver all pending events without blocking.
+   * Deliver all pending events, without waiting for new ones.
    */
   EVS_DISPATCH_ALL,
   /**
@@ -118,7 +118,7 @@ enum evs_guarantee_t {
    */
   EVS_TYPE_AGREED,
   /**
-   * Safe order: agreed order, and delivered only after every member has received the message.
+   * Safe order: agreed order, and delivered only after every node of the ring has received the message.
    */
   EVS_TYPE_SAFE,
 };

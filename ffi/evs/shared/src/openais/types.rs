@@ -9,7 +9,7 @@ use evensong_types::{openais, CEnum};
 pub enum evs_dispatch_t {
     /// Wait for one event and deliver it.
     EVS_DISPATCH_ONE,
-    /// Deliver all pending events without blocking.
+    /// Deliver all pending events, without waiting for new ones.
     EVS_DISPATCH_ALL,
     /// Deliver events until the handle is finalized.
     EVS_DISPATCH_BLOCKING,
