@@ -145,6 +145,7 @@ const RUST: &[Line] = &[
     // Here "beside" means "compared with": the reference is the round trip of a safe message.
     ("The same beside a safe message", "crate", "one update of 100 B beside a safe message, p50"),
     ("Pipelined replicated updates", "crate", "512 pipelined updates of 100 B"),
+    ("The same from C", "crate", "512 pipelined updates of 100 B from C"),
 ];
 
 const CLASSIC: &[Line] = &[

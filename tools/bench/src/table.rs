@@ -82,7 +82,7 @@ fn section(report: &Report, section: Section) -> String {
         let method = record.method.clone().unwrap_or_else(|| runs(record.runs, record.seconds_per_size));
         let incomplete = if record.complete { "" } else { " **Incomplete.**" };
         text += &format!("\n{method}; {:.0} s in total, at commit {}.{incomplete}\n", record.seconds, record.commit);
-        text.extend(record.notes.iter().map(|note| format!("Note: {note}.\n")));
+        text.extend(distinct(record.notes.iter()).iter().map(|note| format!("Note: {note}.\n")));
     }
     text
 }
