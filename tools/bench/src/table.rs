@@ -206,6 +206,7 @@ fn for_reading(unit: &str) -> (fn(f64) -> String, &str) {
         "msg/s" => (scaled, unit),
         "KiB" => (|value| short(value / 1024.0), "MiB"),
         "us" => (short, "µs"),
+        "s" => (|value| if value < 0.1 { format!("{value:.3}") } else { short(value) }, unit),
         _ => (short, unit),
     }
 }
@@ -251,6 +252,7 @@ mod tests {
         assert_eq!(scaled(62_100.0), "62.1 k");
         assert_eq!(scaled(230.4), "230");
         assert_eq!(short(0.554), "0.55");
+        assert_eq!(with_unit(Some(0.0042), "s"), "0.004 s");
     }
 
     #[test]
