@@ -31,10 +31,14 @@ int main(void)
 	cs_error_t result;
 
 	handle = joined(&(cpg_callbacks_t){NULL, NULL}, "fragments");
+	/* Wait for the join. Its delivery between two fragments would interrupt the large message. */
+	cpg_dispatch(handle, CS_DISPATCH_ONE);
 	if (pthread_create(&reader, NULL, dispatch, NULL) || pthread_create(&flooder, NULL, flood, NULL))
 		return 2;
 	result = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &(struct iovec){payload, sizeof payload}, 1);
 	printf("%d\n", accepted);
+	if (result != CS_OK)
+		fprintf(stderr, "the large message failed: %s\n", code(result));
 	is_over = 1;
 	pthread_join(flooder, NULL);
 	return result != CS_OK;

@@ -102,10 +102,17 @@ static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32
 	corrupt += len != wanted || memcmp(msg, data, len) != 0;
 }
 
+/* The join or leave of either process can interrupt a message, which must then be repeated. */
+static void send_whole(cpg_handle_t handle, size_t len)
+{
+	while (send_bytes(handle, data, len) == CS_ERR_INTERRUPT)
+		;
+}
+
 static void *send_three(void *argument)
 {
 	for (int i = 0; i < 3; i++)
-		send_bytes(*(cpg_handle_t *)argument, data, 3000001);
+		send_whole(*(cpg_handle_t *)argument, 3000001);
 	return NULL;
 }
 
@@ -116,7 +123,7 @@ static int other_process(void)
 	cpg_handle_t handle = joined(&callbacks, "large-two");
 
 	for (int i = 0; i < 3; i++) {
-		send_bytes(handle, data, 3000000);
+		send_whole(handle, 3000000);
 		cpg_dispatch(handle, CS_DISPATCH_ALL);
 	}
 	for (long until = now_ms() + TIMEOUT_MS; messages < 3 && now_ms() < until; usleep(1000))
