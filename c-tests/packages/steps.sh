@@ -60,3 +60,14 @@ chat() {
 		{ echo hello; timeout 60 sh -c "until grep -qs hello said; do sleep 0.2; done"; } | ./chat >said
 		grep "^1/[0-9]*: hello$" said'
 }
+
+# programs NODE: runs the installed evsbench, and builds and runs the examples of replicated state and of elections
+programs() {
+	on "$1" 'cd /tmp
+		evsbench -t 0.2 -s 1001 >measured; grep "TP/s" measured
+		for name in table leader; do
+			cc -o $name /mnt/clone/examples/$name.c $(pkg-config --cflags --libs libevensong_replica libcorosync_common)
+		done
+		printf "%s\n" "colour red" colour | ./table >answers; test "$(tail -n 2 answers | xargs)" = "added red"
+		timeout 60 sh -c "until grep -qs \"^I lead\" led; do sleep 0.2; done" | ./leader >led'
+}

@@ -34,11 +34,12 @@ on node1 'echo COROSYNC_OPTIONS=\"-c /etc/corosync/other.conf\" >/etc/default/co
 on node1 'echo "totem {" >/etc/corosync/corosync.conf; fails systemctl start corosync'
 failed_once 8
 
-step 'evensongd.service with the example configuration; chat.c'
+step 'evensongd.service with the example configuration; evsbench and the C examples'
 on node1 'sed "/logfile/s/#//" /usr/share/doc/evensong/examples/corosync.conf >/etc/corosync/corosync.conf
 	systemctl enable --now evensongd; systemctl is-enabled corosync; systemctl is-active evensongd'
 runs node1 evensong
 chat node1
+programs node1
 
 step 'D-Bus policy and log rotation'
 on node1 'busctl call org.freedesktop.DBus / org.freedesktop.DBus RequestName su org.corosync 0

@@ -1,6 +1,6 @@
 # Tests `make install`: on a host without corosync, next to Debian's corosync, and over the unit of evensong 0.1.0.
 
-step 'without corosync; chat.c'
+step 'without corosync; evsbench and the C examples'
 create node1 base
 boot node1
 on node1 'make -C /mnt/clone install
@@ -8,6 +8,7 @@ on node1 'make -C /mnt/clone install
 	systemctl enable --now corosync'
 runs node1 evensong /usr/local
 chat node1
+programs node1
 on node1 'systemctl stop corosync; make -C /mnt/clone uninstall
 	test -z "$(find /usr/local -type f; find /etc/systemd -name corosync.service)"; ls /etc/corosync/corosync.conf'
 destroy_all
