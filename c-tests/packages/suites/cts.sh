@@ -41,6 +41,9 @@ limit=14400 with_power_switch on node4 "/usr/share/pacemaker/tests/cts-lab --nod
 # - "Connection to attrd closed" can follow when ComponentFail has killed the daemon. pacemaker-attrd probably exits
 #   before pacemaker-controld notices the daemon's end.
 # - "Local CIB ... differs" can occur on an overloaded host, for a node whose join Pacemaker has not finished.
+# "did not send stop result" is not ignored either, because a lost message would look the same. It can follow when
+# ComponentFail ends a node's controller. The scheduler's input may then lack that node's attributes but still show it
+# online, also on corosync. Pacemaker sends a stop to the absent controller instead of fencing the node.
 on node4 "fails grep -v -e 'pacemakerd.*Could not get executable for PID [0-9]*: No such file' \
 	-e 'pacemaker-based.*Error in connection setup .*: Connection refused' \
 	-e 'stonith resource FencingFail might be active on 2 nodes' -e 'Audit FileAudit FAILED' \
