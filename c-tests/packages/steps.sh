@@ -69,5 +69,6 @@ programs() {
 			cc -o $name /mnt/clone/examples/$name.c $(pkg-config --cflags --libs libevensong_replica libcorosync_common)
 		done
 		printf "%s\n" "colour red" colour | ./table >answers; test "$(tail -n 2 answers | xargs)" = "added red"
-		timeout 60 sh -c "until grep -qs \"^I lead\" led; do sleep 0.2; done" | ./leader >led'
+		timeout 60 sh -c "until grep -qs \"^I lead\" led; do sleep 0.2; done" | ./leader >led
+		grep "^I lead" led'
 }
