@@ -1,7 +1,7 @@
 //! A deterministic cluster simulator. It runs the protocol core of every node in one thread, on virtual time, with a
 //! simulated network and clients. One seed determines the whole run.
 //!
-//! - [`options`], [`quorum_options`]: the parameters of a run, derived from its seed
+//! - [`options`], [`quorum_options`], `distant`: the parameters of a run, derived from its seed
 //! - [`world`], [`queue`]: the simulator's state, event loop and event queue
 //! - [`network`], [`host`], `lifecycle`, `nodelist`: the network, the machines, daemon starts and exits, and reloads
 //! - [`faults`]: fault injection
@@ -16,6 +16,7 @@
 //! - [`check`]: the invariants, with references to the papers
 //! - `prompt`: checks that an idle ring delivers without delay
 //! - [`run`]: a complete run and its outcome
+//! - [`campaign`]: runs of new seeds from all profiles and searches
 //! - [`trace`], [`describe`]: the hash and the readable log of a run
 //! - `selftest`: shows that the checkers notice each disabled protocol rule (feature `mutation`)
 //! - [`scenario`]: runs that a test scripts step by step
@@ -30,10 +31,12 @@
 //! - A `plain` host, or *stand-in*, emulates corosync with evensong's code. No real corosync runs here.
 //! - Times of type `u64` are in nanoseconds, unless their name or comment says otherwise.
 
+pub mod campaign;
 pub mod check;
 pub mod clients;
 pub mod contract;
 pub mod describe;
+mod distant;
 pub mod failover;
 pub mod faults;
 pub mod growth;

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use clap::Parser;
 use evensong_contract::parallel::{cores, in_order};
+use evensong_sim::campaign::Campaign;
 use evensong_sim::contract::suite::Contract;
 use evensong_sim::growth::Growth;
 use evensong_sim::knet::{over_knet, overloaded_by_corosync, KnetOptions};
@@ -86,6 +87,8 @@ enum Command {
     Growth(Growth),
     /// Play scenarios, and check them against the membership contract and against corosync.
     Contract(Contract),
+    /// Play new seeds of the profiles and searches, and group the failures by kind.
+    Campaign(Campaign),
 }
 
 /// Sums over all seeds.
@@ -134,13 +137,11 @@ fn main() -> ExitCode {
         }
         Some(Command::Contract(contract)) => {
             run::catch_panics();
-            return match contract.run() {
-                Ok(passed) => ExitCode::from(if passed { 0 } else { 10 }),
-                Err(text) => {
-                    eprintln!("{text}");
-                    ExitCode::from(2)
-                }
-            };
+            return exit_code(contract.run());
+        }
+        Some(Command::Campaign(campaign)) => {
+            run::catch_panics();
+            return exit_code(campaign.run());
         }
         None => {}
     }
@@ -196,6 +197,18 @@ fn main() -> ExitCode {
         println!("{} seeds overlapped visits", sums.overlapping);
     }
     ExitCode::from(code)
+}
+
+/// The exit code of a command that has passed, has failed, or could not run.
+fn exit_code(result: Result<bool, String>) -> ExitCode {
+    match result {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::from(10),
+        Err(text) => {
+            eprintln!("{text}");
+            ExitCode::from(2)
+        }
+    }
 }
 
 /// Disables each protocol rule in turn and prints how the checkers noticed; fails if they missed one.

@@ -38,6 +38,8 @@ pub enum Profile {
     Pause,
     /// Rapid membership changes under light load.
     Membership,
+    /// Like `membership`, with round trips of up to a tenth of the failure timeout.
+    Distant,
     /// A fault every few seconds for 30 simulated minutes, under light load.
     Storm,
     /// Nodes that emulate corosync, with constant traffic of two or three frames per message, so that most
@@ -214,6 +216,7 @@ impl Options {
         match profile {
             Profile::Failover => return crate::failover::draw(seed, nodes),
             Profile::Large => return crate::failover::draw_large(seed, nodes),
+            Profile::Distant => return crate::distant::draw(seed, nodes),
             _ => {}
         }
         let mut options = Options::draw_profile(seed, profile, nodes);
@@ -495,6 +498,7 @@ fn draw_faults(rng: &mut Rng, profile: Profile) -> Vec<Kind> {
         | Profile::ReaderFaults
         | Profile::Relay
         | Profile::Large
+        | Profile::Distant
         | Profile::Failover => &[],
         Profile::Partition | Profile::Plain => &[Partition, OneWay, Pair, Isolate],
         Profile::Crash => &[Crash, Stop, Trap],

@@ -122,7 +122,7 @@ fn check_both(scenario: &Scenario, player: Player) -> Vec<Violation> {
 }
 
 /// Applies the checks of a search to an engine.
-fn check_drawn(search: Search, engine: Engine, scenario: &Scenario, player: Player) -> Vec<Violation> {
+pub(crate) fn check_drawn(search: Search, engine: Engine, scenario: &Scenario, player: Player) -> Vec<Violation> {
     search.judge(scenario, engine, Repeats::SIMULATOR, |scenario, engine, number| player.play(scenario, engine, number))
 }
 

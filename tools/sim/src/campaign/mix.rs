@@ -1,0 +1,125 @@
+//! Which profile or search a seed of a campaign belongs to, and how that seed is played.
+
+use std::time::Duration;
+
+use clap::ValueEnum;
+use evensong_contract::{Engine, Search};
+
+use super::failure::Failure;
+use crate::contract::suite;
+use crate::knet::{over_knet, overloaded_by_corosync, KnetOptions};
+use crate::options::{Options, Profile};
+use crate::run;
+
+/// A source of runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Source {
+    Profile(Profile),
+    /// A profile over two knet links.
+    OverKnet(Profile),
+    Search(Search),
+}
+
+/// Each source with its share of `CYCLE` consecutive seeds. Membership has the most orders of events, and so gets most
+/// seeds. The profiles with heavy load get few, because each of their seeds takes as long as ten others. The profiles
+/// `storm` and `large` take hundreds of times as long, and are left to `make soak`.
+const SHARES: [(Source, u64); 21] = [
+    (Source::Profile(Profile::Distant), 200),
+    (Source::Profile(Profile::Mixed), 120),
+    (Source::Profile(Profile::Membership), 120),
+    (Source::Profile(Profile::Failover), 120),
+    (Source::Profile(Profile::Links), 70),
+    (Source::Profile(Profile::Relay), 30),
+    (Source::Profile(Profile::Saf), 15),
+    (Source::Profile(Profile::Hostile), 10),
+    (Source::Profile(Profile::Plain), 5),
+    (Source::Profile(Profile::Congestion), 3),
+    (Source::Profile(Profile::Readers), 2),
+    (Source::Profile(Profile::ReaderFaults), 2),
+    (Source::OverKnet(Profile::Congestion), 1),
+    (Source::OverKnet(Profile::Readers), 1),
+    (Source::OverKnet(Profile::ReaderFaults), 1),
+    (Source::Search(Search::Faults), 130),
+    (Source::Search(Search::Together), 80),
+    (Source::Search(Search::Operator), 50),
+    (Source::Search(Search::Network), 20),
+    (Source::Search(Search::Slow), 15),
+    (Source::Search(Search::Longer), 5),
+];
+const CYCLE: u64 = 1000;
+/// Consecutive seeds are this far apart in the cycle, so that a short campaign meets all common sources. It has no
+/// common divisor with `CYCLE`.
+const STRIDE: u64 = 617;
+
+/// The result of one seed.
+#[derive(Debug)]
+pub struct Played {
+    /// The simulated time.
+    pub time: Duration,
+    pub failure: Option<Failure>,
+}
+
+fn source_of(seed: u64) -> Source {
+    let mut position = seed % CYCLE * STRIDE % CYCLE;
+    for (source, share) in SHARES {
+        if position < share {
+            return source;
+        }
+        position -= share;
+    }
+    unreachable!("the shares add up to the cycle")
+}
+
+/// Plays a seed.
+pub fn play(seed: u64) -> Played {
+    match source_of(seed) {
+        Source::Profile(profile) => play_profile(Options::draw(seed, profile, None), ""),
+        Source::OverKnet(profile) => {
+            let options = over_knet(Options::draw(seed, profile, None), KnetOptions::new(2));
+            play_profile(options, " --knet")
+        }
+        Source::Search(search) => play_search(seed, search),
+    }
+}
+
+/// `flags` are the arguments that reproduce these options, besides the seed and the profile.
+fn play_profile(options: Options, flags: &str) -> Played {
+    let report = run::run(options.clone(), 0);
+    let time = Duration::from_nanos(report.time);
+    if overloaded_by_corosync(&options, &report.outcome) {
+        return Played { time, failure: None };
+    }
+    let profile = options.profile.to_possible_value().expect("every profile has a name");
+    let arguments = format!("--profile {} --seed {}{flags}", profile.get_name(), options.seed);
+    Played { time, failure: Failure::of_run(&report.outcome, arguments) }
+}
+
+fn play_search(seed: u64, search: Search) -> Played {
+    let (scenario, player) = suite::drawn(search, seed);
+    let violations = suite::check_drawn(search, Engine::Evensong, &scenario, player);
+    let arguments = format!("contract search --kind {search} --seed {seed}");
+    Played { time: scenario.end(), failure: Failure::of_scenario(&scenario, &violations, arguments) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_thousand_consecutive_seeds_give_each_source_its_share() {
+        for first in [0, 1_799_040_368_000_123] {
+            for (source, share) in SHARES {
+                let count = (first..first + CYCLE).filter(|seed| source_of(*seed) == source).count();
+                assert_eq!(count as u64, share, "{source:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_fifth_of_the_seeds_have_long_rotations_and_every_search_is_played() {
+        assert!(SHARES.contains(&(Source::Profile(Profile::Distant), CYCLE / 5)));
+        for search in Search::ALL {
+            assert!(SHARES.iter().any(|(source, _)| *source == Source::Search(search)), "{search}");
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! The options of the profile `distant`: rapid membership changes on paths as slow as the fault model allows.
+//!
+//! The model allows round trips of up to a tenth of the failure timeout. One rotation of nine nodes then takes almost
+//! half of that timeout, and many ticks of the failure detector, so its rules act while a token is still on its way.
+
+use evensong_core::config::{TotemConfig, TotemOptions};
+
+use crate::options::{Options, Profile};
+use crate::rng::Rng;
+
+/// The token timeout and the failure timeout in milliseconds. `None` is the default.
+const TIMEOUTS: [(Option<u32>, Option<u32>); 8] = [
+    (None, None),
+    (None, None),
+    (None, None),
+    (None, Some(500)),
+    (None, Some(1000)),
+    (Some(1000), None),
+    (Some(1000), Some(500)),
+    (Some(500), None),
+];
+
+/// The options of a run of [`Profile::Distant`].
+pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
+    let rng = &mut Rng::new(seed, 50);
+    let drawn = rng.pick(&[3, 4, 5, 5, 6, 7, 8, 9]);
+    let nodes = nodes.unwrap_or(drawn);
+    let mut options = Options::draw(seed, Profile::Membership, Some(nodes));
+    options.profile = Profile::Distant;
+
+    let (token, failure_timeout) = rng.pick(&TIMEOUTS);
+    let token_coefficient = rng.pick(&[None, Some(0)]);
+    options.totem = TotemOptions { token, token_coefficient, failure_timeout, ..TotemOptions::default() };
+    let totem = TotemConfig::derive(&options.totem, nodes);
+    let failure = totem.failure.expect("fast membership is on by default").timeout.0;
+
+    let mut longest_hop = failure / 20;
+    if options.plain_hosts > 0 {
+        // corosync's protocol needs the token back within the token timeout, however long the failure timeout is.
+        longest_hop = longest_hop.min(totem.token.0 / 2 / nodes as u64);
+    }
+    let hop = longest_hop * rng.pick(&[10, 25, 50, 99]) / 100;
+    options.link.jitter = hop * rng.pick(&[0, 1, 20]) / 100;
+    options.link.delay = hop - options.link.jitter;
+
+    // A membership change takes up to twenty rotations. Some faults interrupt it, and others find a settled ring.
+    let change = 20 * hop * nodes as u64;
+    options.fault_every = rng.pick(&[failure / 3, failure, failure + change / 2, 2 * failure + change]);
+    options.outage = rng.pick(&[failure / 2, 2 * failure, 4 * failure]);
+    options.fault_time = change + options.fault_every * rng.between(3, 12);
+    options.load.think = options.load.think.max(change / 4);
+    if options.load.life > 0 {
+        options.load.life = options.load.life.max(change);
+    }
+    options
+}
