@@ -62,8 +62,8 @@ pub(crate) fn is_removed_again(run: &Run<'_>, node: usize, time: Duration) -> bo
 }
 
 /// The time until which a node that runs at `time` may keep a stale quorum, because it has resumed from a pause. It
-/// cannot tell at once whether the others were paused too, and after a long pause it waits for them unless one answers
-/// from a later ring.
+/// cannot tell at once whether the others were paused too, and after a long pause it waits for them unless it hears
+/// from nodes that have gone on and could be quorate.
 ///
 /// Scenarios: `resume-during-the-removal`, `resume-with-a-stopped-clock`.
 pub(crate) fn resume_grace_end(run: &Run<'_>, node: usize, time: Duration) -> Duration {
@@ -80,7 +80,15 @@ pub(crate) fn resume_grace_end(run: &Run<'_>, node: usize, time: Duration) -> Du
             let is_reached = states.iter().all(|state| state.in_contact(Nodes::from_iter([node, peer])));
             has_gone_on && was_member && is_same_daemon && is_reached
         };
-        usual + bounds.extension(length(pause)) * u32::from(!is_suspended && !run.cluster.all().iter().any(tells))
+        let rings =
+            run.cluster.all().iter().filter(|peer| tells(*peer)).filter_map(|peer| run.view_at(peer, pause.end));
+        let rings = Vec::from_iter(rings);
+        let gone_on = rings.iter().fold(Nodes::NONE, |all, ring| all | ring.members);
+        let could_be_quorate = run.conditions.at(pause.end).has_quorum(gone_on, run.cluster.arbiter().is_some());
+        if is_suspended || could_be_quorate || rings.iter().any(|ring| ring.quorate) {
+            return usual;
+        }
+        usual + bounds.extension(length(pause))
     };
     pauses.iter().map(grace_end).max().unwrap_or_default()
 }

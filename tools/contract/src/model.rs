@@ -55,8 +55,8 @@ pub(crate) enum Hit {
     Split(Nodes),
     /// All paths lose some packets.
     Loss,
-    /// The whole network is away, all machines pause, or the power fails.
-    All,
+    /// The whole network is away, the power fails, or so many machines pause that the rest has no quorum.
+    Together,
 }
 
 /// One cause, with its repetitions.
@@ -164,8 +164,8 @@ fn episode(scenario: &Scenario, conditions: &Conditions, period: Period) -> Resu
         _ => None,
     };
     let mut faults = steps().filter(|it| it.action.is_fault());
-    let hits_all = faults.all(|step| joins_an_outage(conditions, step));
-    let hit = hit.or(hits_all.then_some(Hit::All)).ok_or(Outside::SeveralCauses)?;
+    let hits_together = faults.all(|step| joins_an_outage(conditions, step, failed));
+    let hit = hit.or(hits_together.then_some(Hit::Together)).ok_or(Outside::SeveralCauses)?;
     // A start can still be under way when the cause begins.
     let since = period.start.saturating_sub(scenario.cluster.bounds().back());
     let is_operated = |step: &&Step| match step.action {
@@ -189,15 +189,18 @@ fn is_between(state: &State, span: &Period, one: Nodes, other: Nodes) -> bool {
     lossy.iter().all(crosses) && (is_complete || lossy.is_empty() || length(span) <= ONE_SPLIT)
 }
 
-/// Whether a fault is part of one that hits all nodes at once.
-fn joins_an_outage(conditions: &Conditions, step: &Step) -> bool {
+/// Whether a fault is part of one that hits nodes together. `failed` are all nodes that fail in its episode.
+fn joins_an_outage(conditions: &Conditions, step: &Step, failed: Nodes) -> bool {
     conditions.during(step.at..step.at + AT_ONCE).iter().any(|state| {
         let nodes = state.live() & state.cluster().all();
         match step.action {
             Action::Loss(100, _) => {
                 nodes.pairs().all(|(one, other)| one == other || state.loss_between(one, other) == 100)
             }
-            Action::Pause(_) | Action::Suspend(_) => state.running().is_empty(),
+            Action::Pause(_) | Action::Suspend(_) => {
+                let are_all_paused = (failed & state.running()).is_empty();
+                are_all_paused && !state.has_quorum(state.running(), state.cluster().arbiter().is_some())
+            }
             Action::PowerOff(_) => nodes.is_empty(),
             _ => false,
         }

@@ -26,7 +26,7 @@ pub enum Search {
     Operator,
     /// Faults on a slow network, on single links, and for five minutes.
     Network,
-    /// Outages, pauses and power failures that hit all nodes.
+    /// Outages, pauses and power failures that hit nodes together.
     Together,
 }
 

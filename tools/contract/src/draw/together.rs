@@ -1,13 +1,15 @@
-//! Schedules in which one cause hits all nodes: the whole network is away, all machines pause, or the power fails.
+//! Schedules in which one cause hits nodes together: the whole network is away, the power fails, or so many machines
+//! pause that the rest has no quorum.
 
 use std::time::Duration;
 
 use super::{between, draw_quorum};
 use crate::bounds::AT_ONCE;
-use crate::cluster::{Cluster, Transport};
+use crate::cluster::{Cluster, Quorum, Transport};
 use crate::nodes::Nodes;
 use crate::rng::Rng;
 use crate::scenario::{Action, Paths, Scenario, Step};
+use crate::state::State;
 
 /// When the cause begins. A node may have been stopped before.
 const START: Duration = Duration::from_secs(4);
@@ -16,6 +18,9 @@ const AFTERMATH: Duration = Duration::from_secs(6);
 
 /// The scenario of a seed.
 pub fn draw(seed: u64) -> Scenario {
+    if seed % 3 == 1 {
+        return shared_datastore(&mut Rng::new(seed, 51));
+    }
     let rng = &mut Rng::new(seed, 49);
     let nodes = rng.pick(&[2, 3, 3, 4, 5, 5, 6, 7]);
     let mut cluster = Cluster { quorum: draw_quorum(rng, nodes), ..Cluster::new(nodes) };
@@ -37,6 +42,42 @@ pub fn draw(seed: u64) -> Scenario {
     steps.extend(stopped.map(|node| Step { at: Duration::ZERO, action: Action::Stop(node) }));
     let last = steps.iter().map(|step| step.at).fold(end, Duration::max);
     Scenario::new(cluster, steps, last + AFTERMATH)
+}
+
+/// The machines on one datastore pause. At least one other keeps running, but those that do have no quorum.
+fn shared_datastore(rng: &mut Rng) -> Scenario {
+    let nodes = rng.pick(&[3, 3, 4, 4, 5, 6, 7]);
+    let mut cluster = Cluster { quorum: draw_quorum(rng, nodes), ..Cluster::new(nodes) };
+    if nodes == 6 {
+        let tie_breaker = Quorum { auto_tie_breaker: true, ..Quorum::default() };
+        let device = Quorum { device: Some(Duration::from_secs(30)), ..Quorum::default() };
+        cluster.quorum = rng.pick(&[cluster.quorum, tie_breaker, device]);
+    }
+    cluster.token = Duration::from_secs(rng.pick(&[3, 3, 3, 3, 1, 10, 30]));
+    cluster.transport = if rng.one_in(8) { Transport::Udpu } else { Transport::Knet };
+
+    let state = State::new(&cluster);
+    let lacks_quorum = |running: &Nodes| !state.has_quorum(*running, cluster.arbiter().is_some());
+    let splits = Nodes::subsets(nodes).filter(|running| (1..=nodes - 2).contains(&running.len()));
+    let running = rng.pick(&Vec::from_iter(splits.filter(lacks_quorum)));
+    let mut paused = Vec::from_iter((cluster.all() - running).iter());
+    rng.shuffle(&mut paused);
+
+    let failure = cluster.failure();
+    // Half of the pauses end while the running nodes are giving up the paused ones.
+    let length = if rng.one_in(2) {
+        between(rng, failure * 2 / 3, failure * 11 / 10)
+    } else {
+        between(rng, failure / 2, 3 * failure)
+    };
+    let skew = rng.pick(&[Duration::ZERO, AT_ONCE]);
+    let mut steps = Vec::new();
+    for (node, lag) in paused.iter().zip(lags(rng, paused.len(), failure / 3)) {
+        let start = START + between(rng, Duration::ZERO, skew);
+        let pause = rng.pick(&[Action::Pause, Action::Pause, Action::Suspend])(*node);
+        steps.extend(pause.lasting(start, START + length + lag - start));
+    }
+    Scenario::new(cluster, steps, START + length + failure / 3 + AFTERMATH)
 }
 
 /// A fault of each node. The first of them ends at `end`, and the others at most `spread` later.

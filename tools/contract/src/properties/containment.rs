@@ -50,7 +50,7 @@ fn incident(run: &Run<'_>, episode: &Episode, period: Period) -> Incident {
         Hit::Link(one, other) => vec![without(one), without(other)],
         Hit::Split(side) if episode.loss == 0 => vec![vec![group(present & side), group(present - side)]],
         Hit::Loss => vec![vec![group(present)]],
-        Hit::Split(_) | Hit::All => Vec::new(),
+        Hit::Split(_) | Hit::Together => Vec::new(),
     };
     // Heavy loss is outside the model, and only a healthy majority is promised something beside it.
     spared.retain(|groups| !is_heavy || groups[0].has_votes);

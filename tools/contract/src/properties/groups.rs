@@ -11,7 +11,7 @@ use crate::nodes::Nodes;
 use crate::run::{length, seconds, Period, Run};
 use crate::state::{Path, State};
 
-/// The property does not hold during `outages`, which hit all nodes together.
+/// The property does not hold during `outages`, which hit nodes together.
 pub fn check(run: &Run<'_>, outages: &[Period]) -> Option<String> {
     run.cluster.all().iter().find_map(|witness| {
         let mut departures = run.record(witness).departures.iter();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::run::{seconds, Period, Run};
 
-/// The property does not hold during `outages`, which hit all nodes together.
+/// The property does not hold during `outages`, which hit nodes together.
 pub fn check(run: &Run<'_>, outages: &[Period]) -> Option<String> {
     let options = run.cluster.quorum;
     // The arbiter of a quorum device may move its vote to the newcomer before the rings merge.

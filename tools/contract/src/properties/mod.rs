@@ -29,7 +29,7 @@ pub fn check(run: &Run<'_>) -> Vec<Violation> {
     let episodes = model::episodes(run.scenario, &run.conditions);
     let is_inside = model::place(run.scenario).is_ok();
     if is_inside || run.scenario.guards_a_gain && !run.cluster.is_classic() {
-        let outages = episodes.iter().flatten().filter(|it| it.hit == Hit::All);
+        let outages = episodes.iter().flatten().filter(|it| it.hit == Hit::Together);
         let outages = Vec::from_iter(outages.map(|it| it.period.clone()));
         found.extend([
             (Property::Return, absence::check(run)),

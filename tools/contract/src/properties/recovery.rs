@@ -1,4 +1,4 @@
-//! The property "recovery together": what has hit all nodes alike must not leave one of them behind.
+//! The property "recovery together": what has hit several nodes alike must not leave one of them behind.
 //!
 //! Pacemaker fences a former member that a quorate ring lacks for a fraction of a second, and may stop all resources
 //! at any loss of quorum.
@@ -11,25 +11,38 @@ use crate::history::View;
 use crate::incident::Group;
 use crate::model::{Episode, Hit};
 use crate::nodes::Nodes;
-use crate::run::{seconds, Run};
+use crate::run::{length, seconds, Period, Run};
 use crate::scenario::Action;
 use crate::state::State;
 
 pub fn check(run: &Run<'_>, episodes: &[Episode]) -> Option<String> {
-    let paused = episodes.iter().filter(|it| it.hit == Hit::All).find_map(|it| check_pauses(run, it));
+    let paused = episodes.iter().filter(|it| it.hit == Hit::Together).find_map(|it| check_pauses(run, it));
     paused.or_else(|| run.cluster.all().iter().find_map(|node| check_first_rings(run, node)))
 }
 
-/// Machines that pause together, and resume within *F* / 3 of each other, keep their members and quorum.
+/// Machines that pause together, and resume within *F* / 3 of each other, never remove each other, and are all in the
+/// next quorate ring. If no other machine has kept running, they also keep quorum.
 fn check_pauses(run: &Run<'_>, Episode { period, .. }: &Episode) -> Option<String> {
     let mut steps = run.scenario.steps().iter().filter(|step| period.contains(&step.at));
     let only_pauses = steps.all(|it| matches!(it.action, Action::Pause(_) | Action::Suspend(_) | Action::Resume(_)));
-    let lags = run.conditions.spans(period.clone(), |it| !it.running().is_empty() && !it.frozen().is_empty());
+    let states = run.conditions.during(period.clone());
+    let paused = states.iter().fold(Nodes::NONE, |all, state| all | state.frozen());
+    let lags = run.conditions.spans(period.clone(), |it| !it.frozen().is_empty() && it.frozen() != paused);
     let most = run.conditions.at(period.start).cluster().failure() / 3;
-    let are_close = lags.iter().all(|lag| lag.end - lag.start <= most);
-    let nodes = run.conditions.at(period.start).live() & run.cluster.all();
-    let text = Group { nodes, has_votes: true }.first_harm(run.history, period).filter(|_| only_pauses && are_close)?;
-    Some(format!("{text}, although all nodes have paused together"))
+    if !only_pauses || lags.iter().any(|lag| length(lag) > most) {
+        return None;
+    }
+    let are_all = paused == run.conditions.at(period.start).live() & run.cluster.all();
+    let harm = Group { nodes: paused, has_votes: are_all }.first_harm(run.history, period);
+    let text = harm.or_else(|| check_quorate_rings(run, paused, period))?;
+    Some(format!("{text}, although nodes {paused} have paused together"))
+}
+
+/// Finds a ring that becomes quorate in `period` without one of the `paused` nodes.
+fn check_quorate_rings(run: &Run<'_>, paused: Nodes, period: &Period) -> Option<String> {
+    let mut views = run.cluster.all().iter().flat_map(|node| &run.record(node).views);
+    let ring = views.find(|view| period.contains(&view.at) && view.quorate && !view.members.includes(paused))?;
+    Some(format!("the ring {} is quorate at {}", ring.members, seconds(ring.at)))
 }
 
 /// Checks each ring in which `node` regains quorum while no other ring has it.

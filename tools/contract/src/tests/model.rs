@@ -23,6 +23,7 @@ fn each_cause_is_inside_and_may_repeat() {
         "lose 20% * - *",
         "cut * - *",
         "pause *",
+        "pause 1,2,3",
         "power-off *",
     ];
     for cause in causes {
@@ -38,6 +39,14 @@ fn another_cause_needs_a_ring_that_has_been_settled_for_the_timeout_and_2_second
     }
     assert_eq!(placed("at 0: cut 1 - *; at 60: kill 2"), Err(SeveralCauses));
     assert_eq!(placed("at 0: cut 1 - 2,3"), Err(SeveralCauses));
+}
+
+#[test]
+fn machines_pause_together_only_if_they_stop_at_once_and_leave_no_quorum() {
+    assert_eq!(placed("at 0: pause 1,2 for 12; at 0.5: pause 3 for 12"), Ok(()));
+    assert_eq!(placed("at 0: pause 1,2 for 12; at 0.6: pause 3 for 12"), Err(SeveralCauses));
+    assert_eq!(placed("at 0: pause 1,2 for 12"), Err(SeveralCauses));
+    assert_eq!(placed("at 0: stop 4,5; at 5: pause 1 for 2; at 8: pause 2 for 2"), Err(SeveralCauses));
 }
 
 #[test]
