@@ -5,7 +5,8 @@
 //!
 //! - If this node's own lease has expired, it steps down (`step_down`).
 //! - A member is rejected when this node's promise to it has expired, or later if its daemon hangs (`reject_silent`).
-//! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`).
+//! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`). In a
+//!   classic gather the joins choose the members, so nobody follows another member's rejections there.
 //! - A member that exceeds the stall limit, or a stall budget that the operator has set, is rejected (`limits`).
 //!
 //! A *long visit* is a token visit whose frames take so long to transmit that the token is late although no node has
@@ -75,6 +76,12 @@ pub struct Scene<'a> {
     pub peers: &'a mut Peers,
     pub state: &'a State,
     pub round: &'a Round,
+    /// Whether the next ring is formed in a closed gather.
+    ///
+    /// A rejection restarts any gather, but only a closed one then proposes another ring. A classic one commits to the
+    /// same members again, and reinstates them. If they followed each other's rejections there, each would renew the
+    /// others' in every tick, and a commit token that needs longer than a tick would never get round.
+    pub is_closed: bool,
     /// The sequence number of the ring's newest frame, and that frame's sender.
     pub high: (Seq, NodeId),
     /// The members of the installed ring; `None` if this node is itself a guest in a merge.
@@ -286,7 +293,9 @@ impl Monitor {
         }
         let demand = self.step_down(terms, scene).or_else(|| {
             self.reject_silent(terms, scene);
-            self.resolve_conflicts(terms, scene);
+            if scene.is_closed {
+                self.resolve_conflicts(terms, scene);
+            }
             (poll == Poll::Due).then(|| self.enforce_limit(terms, scene)).flatten()
         });
         self.pacer.set_deadline(self.next_expiry(terms, scene));

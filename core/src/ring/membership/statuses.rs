@@ -134,6 +134,7 @@ impl Membership {
         sent: Instant,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
+        let is_closed = self.is_closed();
         let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
         // A member that is on a later ring without this node has rejected it, even if that ring has not settled yet.
         if ring.seq > self.ring.seq && !status.members.is_empty() {
@@ -155,7 +156,10 @@ impl Membership {
         member.flags = status.flags;
         leases.on_answer(from, sent, Span::from_millis(status.promise_ms.into()));
         if is_news && status.rejected.contains(&me) {
-            self.monitor.reject(from, Cause::RejectsThisNode, now, call.outputs);
+            // `Scene::is_closed` explains why a classic gather does not answer a rejection with another one.
+            if is_closed {
+                self.monitor.reject(from, Cause::RejectsThisNode, now, call.outputs);
+            }
         } else if ring == leases.ring && is_active {
             for node in status.released.into_iter().filter(|node| *node != from) {
                 self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
@@ -199,9 +203,11 @@ impl Membership {
 
     /// Applies the rules of the [`super::Monitor`].
     pub(super) fn check_members(&mut self, call: &mut Call<'_>) -> Option<Demand> {
+        let is_closed = self.is_closed();
         let Membership { rule, peers, state, round, members, .. } = self;
         let (hosts, high) = ((!self.admission.is_guest).then_some(&members[..]), call.high);
-        let mut scene = Scene { env: call.env, outputs: call.outputs, rule, peers, state, round, high, hosts };
+        let mut scene =
+            Scene { env: call.env, outputs: call.outputs, rule, peers, state, round, is_closed, high, hosts };
         let (poll, demand) = self.monitor.check(&mut scene);
         let news = self.handle_rejections(call);
         if poll != Poll::None && news.is_none() {
