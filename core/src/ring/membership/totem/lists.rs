@@ -42,6 +42,11 @@ impl Lists {
         self.proc.iter().copied().filter(|node| self.failed.binary_search(node).is_err())
     }
 
+    /// Whether every node that `other` marks failed is marked here too.
+    pub fn has_marks_of(&self, other: &Lists) -> bool {
+        other.failed.iter().all(|node| self.failed.binary_search(node).is_ok())
+    }
+
     /// Adds nodes that take part. Returns whether any is new.
     pub fn add(&mut self, nodes: &[NodeId]) -> bool {
         grow(&mut self.proc, nodes)
@@ -67,7 +72,7 @@ impl Lists {
         };
         match has_more_nodes || has_more_marks {
             true => News::Growth,
-            false if theirs.failed.iter().all(|node| self.failed.binary_search(node).is_ok()) => News::None,
+            false if self.has_marks_of(theirs) => News::None,
             false => News::Disagreement,
         }
     }

@@ -24,7 +24,8 @@ const JOINS_MIN: u64 = 4;
 /// The gather that is running, or that would follow the installed ring.
 #[derive(Debug, Default)]
 pub struct Round {
-    /// Whether the gather is classic. It stays so, and keeps its lists, after a failed attempt to form the ring.
+    /// Whether the gather is classic. It stays so after a failed attempt to form the ring, and keeps its lists unless
+    /// another member has installed that ring.
     is_classic: bool,
     own: Lists,
     /// Since when this node's promises permit the proposal, so that its closed join may be sent.
@@ -54,6 +55,12 @@ impl Round {
     /// Resets the state after a ring was installed. The next gather is closed, unless `open` is called.
     pub fn finish(&mut self) {
         *self = Round { jitter: self.jitter, ..Round::default() };
+    }
+
+    /// Whether the sender of these `lists`, which had agreed with this node's, has installed a ring since. Until then
+    /// the lists of a classic gather only grow.
+    pub fn has_ended_at(&self, lists: &Lists) -> bool {
+        self.is_classic && !lists.has_marks_of(&self.own)
     }
 
     /// Switches to the classic gather. Returns its lists, which start out with the `members` and this node.

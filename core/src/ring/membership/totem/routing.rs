@@ -171,6 +171,14 @@ impl Membership {
             return None;
         }
         let lists = Lists::new(&join.proc, &join.failed);
+        if let State::Recovery { members, .. } = &self.state {
+            // The members install a ring one after another, and each then drops its lists. If this node kept its own,
+            // it would hand their failed marks to the next gather, whose ring could be interrupted in the same way.
+            if limits_restarts && self.round.has_ended_at(&lists) {
+                self.round.finish();
+                self.round.open(members, me);
+            }
+        }
         let was_running = self.state == State::Gather && !self.round.is_closed();
         let news = self.round.open(&self.members, me).merge(join.from, &lists, me, &self.members);
         // Only a list that grows restarts the consensus timeout. Two nodes from different rings, with different failed
