@@ -86,10 +86,12 @@ impl Membership {
         let moved_on = (has(flag::SETTLED) || stands_alone) && is_foreign && !status.members.contains(&me);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
         let terms = self.exchange_terms(call.env);
+        // A node stops padding when the new ring's first token arrives there, which can be a rotation earlier than here.
+        let is_recovering = matches!(&self.state, State::Recovery { members, .. } if members.contains(&from));
         let (is_member, peer) = (self.watches(from), self.peers.entry(from));
         peer.candidacy.on_sign(now);
         peer.needs_full_size |= has(flag::FULL_SIZE) && !is_member;
-        let (needs_padding, before) = (peer.needs_full_size && !is_member, peer.contact);
+        let (needs_padding, before) = (peer.needs_full_size && !is_member && !is_recovering, peer.contact);
         let receipt = match needs_padding && !has(flag::PADDED) {
             true => Receipt::Unproven,
             false => self.exchange.receive(&mut peer.contact, run, &status, terms, now),
