@@ -548,6 +548,11 @@ impl Node {
 
     /// Continues service synchronization; true if a step was taken.
     fn advance_sync(&mut self) -> bool {
+        // A node that has stepped down on its old ring must report the same quorum as the other members of the new one.
+        if self.sync.is_due_to_activate(Service::Votequorum as u32) && !self.shared.ring.is_installing() {
+            self.shared.ring.membership_mut().on_vote_count();
+            self.follow_suspension();
+        }
         let progress = self.sync.advance(&mut self.multicast.cpg, &mut self.control, &mut self.flow, &mut self.shared);
         if progress == Progress::Completed {
             self.update_quorum_rule();

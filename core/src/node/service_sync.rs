@@ -83,6 +83,11 @@ impl ServiceSync {
         !self.steps.is_empty()
     }
 
+    /// Whether all members have passed the barrier of `service`, so that [`ServiceSync::advance`] will activate it.
+    pub fn is_due_to_activate(&self, service: u32) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Activate(due) if *due == service))
+    }
+
     /// The service that is synchronizing.
     pub fn current(&self) -> Option<u32> {
         self.current

@@ -68,6 +68,8 @@ pub struct Member {
     pub released: bool,
     /// Whether the member was rejected, but a classic gather has included it in the ring that is being formed.
     pub reinstated: bool,
+    /// Whether a ring without the member has counted its votes, so that no quorum depends on the member's promises.
+    is_replaced: bool,
     /// The flags of the member's last status.
     pub flags: u16,
     /// The nodes that the member has rejected.
@@ -163,6 +165,15 @@ impl Leases {
         std::mem::take(&mut self.members)
     }
 
+    /// The installed ring is about to count its votes. Its quorum depends on no former member's promise, so their
+    /// expiry neither keeps this node from reporting it, nor ends it before synchronization is complete.
+    pub fn on_vote_count(&mut self) {
+        self.suspension.on_renewal();
+        for member in self.members.values_mut() {
+            member.is_replaced = member.rejected.is_some();
+        }
+    }
+
     /// A new ring has synchronized and computed its quorum. Removes and returns the rejected members. `stamp` is that of
     /// this node's last status.
     pub fn on_synchronized(&mut self, stamp: u64) -> BTreeMap<NodeId, Member> {
@@ -182,7 +193,9 @@ impl Leases {
         self.members.retain(|node, member| !member.released || !members.contains(node));
         for node in members {
             if let Some(member) = self.members.get_mut(node).filter(|member| member.rejected.is_some()) {
-                (member.rejected, member.reinstated) = (None, true);
+                member.rejected = None;
+                member.reinstated = true;
+                member.is_replaced = false;
                 self.promise(*node, now);
             }
         }
@@ -494,7 +507,8 @@ impl Leases {
     /// side could not be quorate, but all other nodes together could.
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
-        let first_lapse = self.members.values().map(|member| self.lapses_at(member, terms)).min()?;
+        let needed = self.members.values().filter(|member| !member.is_replaced);
+        let first_lapse = needed.map(|member| self.lapses_at(member, terms)).min()?;
         // The promises of candidates do not count once the quorum threshold has been lowered.
         let mut held = if rule.counts_absent_nodes() { self.from_candidates.clone() } else { BTreeMap::new() };
         for (node, member) in self.all() {

@@ -36,7 +36,7 @@ impl Suspension {
         self.stepped_down = true;
     }
 
-    /// The lease is valid again, and the ring has not ended.
+    /// The lease is valid again: the members have renewed it, or a new ring needs no lapsed promise.
     pub fn on_renewal(&mut self) {
         self.stepped_down = false;
     }

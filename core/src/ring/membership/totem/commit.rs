@@ -241,6 +241,13 @@ impl Membership {
         }
     }
 
+    /// The quorum provider is about to count the votes of the installed ring.
+    pub fn on_vote_count(&mut self) {
+        if self.state == State::Synchronizing {
+            self.monitor.leases.on_vote_count();
+        }
+    }
+
     /// Service synchronization is complete, so the quorum state no longer depends on former members.
     pub fn on_synchronized(&mut self, env: &Env) {
         if self.state != State::Synchronizing {
