@@ -74,11 +74,25 @@ pub struct Member {
     pub flags: u16,
     /// The nodes that the member has rejected.
     pub rejects: Vec<NodeId>,
+    /// The ring that the member has formed without this node, according to its latest status.
+    pub later_ring: Option<LaterRing>,
     /// Since when `rejects` has been non-empty.
     pub rejects_since: Instant,
 }
 
+/// A ring on which a former member has settled.
+#[derive(Debug)]
+pub struct LaterRing {
+    pub members: Vec<NodeId>,
+    pub is_quorate: bool,
+}
+
 impl Member {
+    /// Whether the member has rejected this node, or has formed a ring without it.
+    pub fn has_gone_on(&self) -> bool {
+        matches!(self.rejected, Some(Cause::MovedOn | Cause::RejectsThisNode))
+    }
+
     pub fn has_exited(&self) -> bool {
         matches!(self.rejected, Some(Cause::Ended | Cause::Left))
     }

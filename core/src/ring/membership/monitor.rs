@@ -221,12 +221,22 @@ impl Monitor {
     /// Whether this node has just resumed from a pause, and a member has gone on without it meanwhile. Lapsed promises
     /// alone do not prove that: the members may have been paused too, and candidates may keep up the lease.
     pub fn was_removed_in_pause(&self, now: Instant) -> bool {
-        self.resumed.zip(self.leases.terms).is_some_and(|(at, terms)| now < at + terms.round()) && self.is_left_behind()
+        let Some((resumed, terms)) = self.resumed.zip(self.leases.terms) else { return false };
+        now < resumed + terms.round() && self.leases.all().any(|(_, member)| member.has_gone_on())
     }
 
-    /// Whether a member has gone on without this node.
-    fn is_left_behind(&self) -> bool {
-        self.leases.all().any(|(_, member)| matches!(member.rejected, Some(Cause::MovedOn | Cause::RejectsThisNode)))
+    /// Whether the members that have gone on without this node could be quorate, together with the nodes on their side.
+    /// If they could not, the silent members may have paused with this node, and no quorum is waiting for its own to end.
+    fn is_left_behind(&self, rule: &QuorumRule) -> bool {
+        let mut side = BTreeSet::new();
+        for (_, member) in self.leases.all().filter(|(_, member)| member.has_gone_on()) {
+            match &member.later_ring {
+                Some(ring) if ring.is_quorate => return true,
+                Some(ring) => side.extend(&ring.members),
+                None => side.extend(self.leases.all().map(|(node, _)| node).filter(|it| !member.rejects.contains(it))),
+            }
+        }
+        !side.is_empty() && rule.could_be_quorate(&Vec::from_iter(side))
     }
 
     /// Gives the members time to answer if this node has not run for a while.
@@ -287,7 +297,7 @@ impl Monitor {
         if poll == Poll::Due {
             self.observe(terms, scene);
         }
-        if let Some(until) = self.pacer.grace(!self.is_left_behind(), now) {
+        if let Some(until) = self.pacer.grace(!self.is_left_behind(scene.rule), now) {
             self.pacer.set_deadline(Some(until));
             return (poll, None);
         }

@@ -12,7 +12,7 @@ use super::admission::candidacy::{INTEREST, PERIOD};
 use super::admission::rescue::Occasion;
 use super::cause::Cause;
 use super::contact::exchange::Receipt;
-use super::lease::Member;
+use super::lease::{LaterRing, Member};
 use super::monitor::{Poll, Scene};
 use super::totem::state::{Demand, State, Transition};
 use super::Membership;
@@ -84,7 +84,13 @@ impl Membership {
         // not fresh. Nor does a single node that only waits for a device which could make it quorate.
         let stands_alone = has(flag::DEVICE) && status.members == [from] && self.rule.could_be_quorate(&[from]);
         let moved_on = (has(flag::SETTLED) || stands_alone) && is_foreign && !status.members.contains(&me);
-        let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
+        let mut demand = None;
+        if moved_on {
+            demand = self.release(from, run, ring.seq, Cause::MovedOn, call);
+            if let Some(member) = self.monitor.leases.get_mut(from).filter(|member| member.released) {
+                member.later_ring = Some(LaterRing { members: status.members.clone(), is_quorate: has(flag::QUORATE) });
+            }
+        }
         let terms = self.exchange_terms(call.env);
         // A node stops padding when the new ring's first token arrives there, which can be a rotation earlier than here.
         let is_recovering = matches!(&self.state, State::Recovery { members, .. } if members.contains(&from));
