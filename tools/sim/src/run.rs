@@ -182,7 +182,8 @@ fn last_arrival(world: &World) -> u64 {
 /// The time limit for all running nodes to form one ring.
 ///
 /// It allows two rounds, each with the time to remove a lost member and three seconds for the hosts' own delays. With
-/// fast membership, a removed node must also wait out its probation before it is readmitted.
+/// fast membership, a removed node must also wait out its probation before it is readmitted. Like every time of the
+/// contract, each round grows by twenty rotations of the token.
 ///
 /// corosync's gather has no such bound, because the failed lists of one round disturb the next. Nine nodes that all
 /// emulate corosync need more than two rounds in 2 % of the seeds of the profile `membership`. So a run in which any
@@ -192,7 +193,8 @@ pub fn bound(world: &World) -> Span {
     let removal = world.totem.failure.map_or(classic, |config| classic.max(config.stall_limit.0));
     let probation = if world.checker.most_removals() > 0 { probation(world) } else { 0 };
     let rounds = if world.options.plain_hosts > 0 { world.hosts.len().max(2) as u64 } else { 2 };
-    Span(rounds * (removal + 3_000 * MILLI) + probation)
+    let rotation = (world.options.link.delay + world.options.link.jitter) * world.hosts.len() as u64;
+    Span(rounds * (removal + 3_000 * MILLI + 20 * rotation) + probation)
 }
 
 /// The longest time for which the contract lets a removed node wait.
