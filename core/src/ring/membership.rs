@@ -427,11 +427,16 @@ impl Membership {
         }
     }
 
-    /// Asserts the invariants.
+    /// Asserts the invariants. The simulator, the tests and the fuzzers call this, but the daemon does not.
     pub fn check(&self, env: &Env) {
         let me = env.me;
         assert!(self.members.is_sorted() && self.installed.seq <= self.ring.seq && self.ring.seq <= self.ring_seq_max);
-        self.round.check(self.state == State::Gather);
+        self.round.check(&self.state, me);
+        if self.is_started() {
+            self.admission.check(&self.state, &self.members, me);
+            self.monitor.assert_invariants(&self.state, &self.members, me);
+            self.check_proposal(me);
+        }
         assert!(self.is_operational() || !self.merge_detect.is_running());
         match &self.state {
             State::Synchronizing | State::Settled => assert!(self.members.contains(&me) && self.ring == self.installed),
@@ -442,5 +447,22 @@ impl Membership {
             }
             State::Idle | State::Gather | State::Left => {}
         }
+    }
+
+    /// Asserts that the gather follows the decisions of the monitor and of admission.
+    fn check_proposal(&self, me: NodeId) {
+        if self.state != State::Gather {
+            return;
+        }
+        if !self.round.is_closed() {
+            assert!(self.admission.merge.is_none(), "a classic gather chooses its members itself");
+            return;
+        }
+        assert!(self.negotiation.is_leased, "only a leased ring is followed by a closed gather");
+        let decided = match &self.admission.merge {
+            Some(merge) => merge.members.clone(),
+            None => self.remaining(me),
+        };
+        assert_eq!(self.round.proposed(), decided, "a closed gather proposes the remaining members, or a merge");
     }
 }

@@ -26,6 +26,7 @@ use evensong_proto::ids::NodeId;
 
 use self::discovery::Discovery;
 use self::reunion::Reunion;
+use super::totem::state::State;
 use crate::ring::timer::Timer;
 use crate::time::Instant;
 
@@ -84,5 +85,25 @@ impl Admission {
     pub fn on_install(&mut self, members: &[NodeId]) {
         (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
         (self.demanded, self.has_failed, self.has_had_last_try) = Default::default();
+    }
+
+    /// Asserts the invariants. `members` are those of the installed ring.
+    pub fn check(&self, state: &State, members: &[NodeId], me: NodeId) {
+        if self.is_protected {
+            assert!(members.len() > 1, "a ring of one is not protected");
+        }
+        if members.len() > 1 {
+            assert!(self.has_merged);
+        }
+        if state.is_operational() {
+            assert!(self.merge.is_none(), "a merge begins by ending the ring");
+            assert!(!self.has_failed && !self.has_had_last_try, "each membership change gets its own attempts");
+        }
+        let Some(merge) = &self.merge else { return };
+        assert!(merge.members.is_sorted() && merge.members.contains(&me) && merge.members.contains(&merge.proposer));
+        assert!(self.timer.is_running(), "only the timer ends a merge whose nodes fall silent");
+        if merge.deadline.is_some() {
+            assert_eq!(merge.proposer, me, "only the proposer has a deadline");
+        }
     }
 }

@@ -563,7 +563,7 @@ impl Leases {
     }
 
     /// Asserts the invariants of the table.
-    fn check(&self) {
+    pub fn check(&self) {
         assert!(self.terms.is_some() || self.members.is_empty(), "only a leased ring has members");
         self.members.keys().for_each(|node| self.check_member(*node));
     }

@@ -538,6 +538,25 @@ impl Monitor {
         let own = [expiry, expiry.and_then(|expiry| self.hard_deadline(expiry, terms, scene))];
         silent.chain(own.into_iter().flatten()).filter(|at| *at > scene.env.now).min()
     }
+
+    /// Asserts the invariants. `members` are those of the installed ring.
+    pub fn assert_invariants(&self, state: &State, members: &[NodeId], me: NodeId) {
+        self.leases.check();
+        assert!(self.leases.get(me).is_none(), "a node does not watch itself");
+        assert!(self.news.is_none(), "the input that rejects a member also requests the next gather");
+        if self.leases.terms.is_none() {
+            return;
+        }
+        assert!(self.pacer.next_timer().is_running(), "a watched ring is always due for a check");
+        if state.is_operational() {
+            let others = members.iter().copied().filter(|node| *node != me);
+            let active = self.leases.active().map(|(node, _)| node);
+            assert!(active.eq(others), "an operational ring has exactly the members that are not rejected");
+        }
+        if *state == State::Settled {
+            assert!(!self.leases.has_rejected(), "a ring that has synchronized has dismissed its former members");
+        }
+    }
 }
 
 fn is_faulty(member: &Member, now: Instant) -> bool {

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
 use super::lists::Lists;
+use super::state::State;
 use crate::ring::env::Env;
 use crate::ring::timer::{Jitter, Timer};
 use crate::time::{Instant, Span};
@@ -194,8 +195,22 @@ impl Round {
     }
 
     /// Asserts the invariants.
-    pub fn check(&self, is_gathering: bool) {
+    pub fn check(&self, state: &State, me: NodeId) {
+        let is_gathering = *state == State::Gather;
         assert_eq!(self.join.is_running(), is_gathering);
         assert_eq!(self.consensus.is_running(), is_gathering && !self.is_closed());
+        assert!(self.others.len() <= NODES_MAX);
+        if state.is_operational() {
+            assert!(self.is_closed() && self.others.is_empty(), "an installed ring keeps nothing of its gather");
+        }
+        if is_gathering {
+            assert!(self.own.proposed().any(|node| node == me), "a node proposes only rings that include it");
+        }
+        if self.is_closed() {
+            assert!(Lists::default().has_marks_of(&self.own), "a closed gather marks no node failed");
+        }
+        if let Some(members) = state.committed() {
+            assert_eq!(self.proposed(), members, "a node commits only to the ring that it has proposed");
+        }
     }
 }
