@@ -1,5 +1,8 @@
 //! When one side abandons a merge of two rings, the other side must not be delayed.
 
+use std::ops::Range;
+
+use evensong_proto::ids::NodeId;
 use evensong_sim::contract::Player;
 use evensong_sim::failover::options;
 use evensong_sim::scenario::Scenario;
@@ -17,17 +20,20 @@ fn merging() -> Scenario {
     scenario
 }
 
-/// Copies of the `merging` scenario, one for each of the last 30 ms before the merged ring is installed. Each copy has
-/// run up to its millisecond.
-fn moments() -> impl Iterator<Item = Scenario> {
-    // A first run finds `installed`, the milliseconds until host 1 installs the merged ring.
-    let (mut first, mut installed) = (merging(), 0_u64);
-    while first.members(1).len() < 2 {
-        first.run(1);
+/// The last 30 ms before host 1 installs the ring of all hosts, counted from the end of `prepare`.
+fn last_moments(prepare: fn() -> Scenario) -> Range<u64> {
+    let (mut scenario, mut installed) = (prepare(), 0_u64);
+    while scenario.members(1).len() < scenario.world.hosts.len() {
+        scenario.run(1);
         installed += 1;
         assert!(installed < 3000, "the rings must merge within 3 s");
     }
-    (installed.saturating_sub(30)..installed).map(|at| {
+    installed.saturating_sub(30)..installed
+}
+
+/// Copies of the `merging` scenario, each of which has run up to one of its last moments.
+fn moments() -> impl Iterator<Item = Scenario> {
+    last_moments(merging).map(|at| {
         let mut scenario = merging();
         scenario.run(at);
         scenario
@@ -100,4 +106,53 @@ fn a_guest_does_not_follow_the_repeated_invitation_of_a_failed_merge() {
         let alone = history.records[4].views.iter().filter(|view| view.members.len() == 1).count();
         assert!((1..=3).contains(&alone), "{history}");
     }
+}
+
+/// Nodes 1 and 3 have a quorate ring with a delay of 1 ms per hop, and a failure timeout that is shorter than a
+/// candidate's promise. Node 2 has just started, and is about to join them.
+fn joining_a_pair() -> Scenario {
+    let mut options = options(3, Some(500));
+    (options.link.delay, options.totem.seqno_unchanged_const) = (1_000_000, Some(3));
+    let mut scenario = Scenario::with(options);
+    scenario.wait_for_one_ring(3000);
+    scenario.kill(1);
+    scenario.run(15_000);
+    scenario.start(1);
+    scenario
+}
+
+/// Whether a host's clients were last told that the ring of these nodes is quorate.
+fn is_quorate_in(scenario: &Scenario, host: usize, nodes: [u32; 2]) -> bool {
+    let checker = &scenario.world.checker;
+    let Some(config) = checker.quorate_in(host) else { return false };
+    checker.configs[config].members == nodes.map(NodeId)
+}
+
+/// The link between nodes 1 and 3 breaks while they admit node 2, and the merged ring's first token is delayed.
+/// Node 1 then replaces node 3 with node 2, while node 3 still relies on the promise of node 2. The new ring must
+/// withhold quorum, although node 1 was quorate until then.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn a_rescue_withholds_quorum_while_the_lost_member_relies_on_the_guest() {
+    let mut overlaps = 0;
+    for moment in last_moments(joining_a_pair) {
+        for delay_ms in [300, 400, 500] {
+            let mut scenario = joining_a_pair();
+            scenario.run(moment);
+            scenario.cut(0, 2);
+            scenario.cut_one_way(0, 1);
+            scenario.run(delay_ms);
+            scenario.world.network.set_cut(0, 1, false);
+            for _ in 0..4000 {
+                scenario.run(1);
+                if scenario.members(1) == [1, 2] && is_quorate_in(&scenario, 2, [1, 3]) {
+                    overlaps += 1;
+                    assert!(!is_quorate_in(&scenario, 0, [1, 2]) && !is_quorate_in(&scenario, 1, [1, 2]));
+                }
+            }
+            assert!(scenario.world.checker.is_quorate(1), "node 2 must end with quorum: {moment} ms, {delay_ms} ms");
+            scenario.end();
+        }
+    }
+    assert!(overlaps > 0, "some run must install the ring of nodes 1 and 2 while node 3 is quorate");
 }

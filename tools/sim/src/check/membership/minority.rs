@@ -92,11 +92,11 @@ impl MinorityFirst {
             let is_member = |host: &Host| config.members.contains(&host.id);
             let last_exit = hosts.iter().filter(|host| is_member(host)).filter_map(|host| host.ended_at).max();
             let follows_restart = last_exit.is_some_and(|ended| now < ended + nanos(self.bounds.expiry()));
-            // With a quorum provider, a ring is suspended if a member has restarted recently, or if no member is
-            // quorate. The reason for the second case is that nodes without quorum may merge before their promises
-            // expire, and then withhold quorum.
-            let is_quorate = |(at, host): (usize, &Host)| is_member(host) && checker.is_quorate(at);
-            if self.has_provider && (follows_restart || !hosts.iter().enumerate().any(is_quorate)) {
+            // With a quorum provider, a ring is suspended if a member has restarted recently, or lacks quorum. A node
+            // without quorum may merge before its promises expire. The whole ring then withholds quorum, even if
+            // another member was quorate until then.
+            let lacks_quorum = |(at, host): (usize, &Host)| is_member(host) && !checker.is_quorate(at);
+            if self.has_provider && (follows_restart || hosts.iter().enumerate().any(lacks_quorum)) {
                 self.suspended.push(index);
             } else {
                 self.add_majority(checker, hosts, Majority { config: index, installed_at: now })?;
