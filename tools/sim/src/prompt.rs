@@ -60,10 +60,10 @@ impl World {
             if loses {
                 self.network.lose_one(rng.below(4 * runs as u64), rng.pick(&[1, runs as u64 - 1]));
             }
-            // A token that the previous probe dropped may not have been retransmitted yet, so this probe also gets the
-            // time limit for a lost frame.
-            self.probe_once(rng, rest, loses || lost);
-            lost = loses;
+            // A token that an earlier probe dropped may not have been retransmitted yet, so the time limit for a lost
+            // frame also applies up to the next probe that has to wait for the ring.
+            let has_waited = self.probe_once(rng, rest, loses || lost);
+            lost = loses || (lost && !has_waited);
             self.network.lose_one(0, 0);
             if self.wrong.is_some() {
                 return;
@@ -82,8 +82,9 @@ impl World {
     }
 
     /// Performs one random action and checks how long it takes. `rest` is the idle time that preceded it, and `loses`
-    /// is true if a lost frame may delay it.
-    fn probe_once(&mut self, rng: &mut Rng, rest: u64, loses: bool) {
+    /// is true if a lost frame may delay it. Returns false if there was nothing to wait for, as with an evs message
+    /// that is too short to carry its number.
+    fn probe_once(&mut self, rng: &mut Rng, rest: u64, loses: bool) -> bool {
         let first = self.checker.messages.len();
         let is_member = |world: &World, client: &usize| {
             let client = &world.clients[*client];
@@ -137,6 +138,7 @@ impl World {
             );
             self.wrong = Some(Box::new(Wrong { property: Property::Promptness, text }));
         }
+        took > 0
     }
 
     fn probe_join(&mut self, at: usize, channel: usize) -> usize {
