@@ -53,6 +53,15 @@ fn finish_rotation(world: &mut World) -> Checked {
     world.wrong.clone().map_or(Ok(()), Err)
 }
 
+/// The longest time after the faults for which a cut link counts as up. Its last pong may wait in a queue for a token
+/// timeout. The link then lasts for the ping timeout and two round trips, each of at most a ping timeout.
+fn time_to_go_down(world: &World, knet: &Knet) -> u64 {
+    let token = world.totem.token;
+    let time = token.0 + 3 * knet.file.ping_timeout(token).0;
+    // The margin covers a slow clock and the delay of the link itself.
+    time + time / 50
+}
+
 /// Runs the simulation after the faults until the key rotation is complete and all nodes know the state and MTU of
 /// their links. The time limit for the MTU covers two searches: one that the faults disturbed may have to end before
 /// the next finds the right MTU.
@@ -60,11 +69,12 @@ pub fn converge(world: &mut World) -> Checked {
     finish_rotation(world)?;
     let Some(knet) = &world.knet else { return Ok(()) };
     let state_by = world.now + 2 * world.totem.token.0 + SEARCH;
+    let down_by = world.now + time_to_go_down(world, knet);
     let mtu_by = state_by + knet.file.pmtud_interval.0 + SEARCH;
     loop {
         let Err(wrong) = check(world) else { return Ok(()) };
         let limit = match wrong.property {
-            Property::LinkState => state_by,
+            Property::LinkState => state_by.max(down_by),
             Property::PathMtu => mtu_by,
             _ => 0,
         };

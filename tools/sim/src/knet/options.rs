@@ -96,11 +96,16 @@ impl KnetOptions {
         }
     }
 
+    /// `knet_ping_timeout`, which follows from the `token` timeout.
+    pub fn ping_timeout(&self, token: Span) -> Span {
+        token / u64::from(self.pong_count)
+    }
+
     /// The engine's settings on a host whose nodelist has the `listed` hosts. The settings omit the encryption overhead
     /// per packet, which `Endpoint` fills in from the key.
     pub fn settings(&self, options: &Options, listed: &[bool], token: Span) -> Settings {
         let unless_off = |rule, span| if options.rule_off == Some(rule) { DAY } else { span };
-        let timeout = token.0 / u64::from(self.pong_count);
+        let Span(timeout) = self.ping_timeout(token);
         let link = |number: usize| LinkSettings {
             priority: self.links[number].priority,
             ping_interval: Span(timeout / 2),
