@@ -250,6 +250,9 @@ impl Exchange {
         if sent > contact.replied && status.replies.is_multiple_of(2) {
             contact.on_reply(sent, terms, now);
         }
+        // No round trip is longer than the age of an echo. A reply that has waited out a pause thus delays the next
+        // request only until a newer stamp comes back, even if the reply to that stamp is lost or overtaken.
+        contact.spacing = contact.spacing.min(contact.backoff.max(now.since(sent)));
         (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
         contact.echo = Echo { is_fresh: true, ..echo };
         contact.on_sign(terms, now);
