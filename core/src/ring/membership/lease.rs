@@ -59,7 +59,7 @@ pub struct Member {
     /// Until when this node relies on the member's promises.
     lease_until: Instant,
     /// The earliest time at which the member may be removed as silent: the expiry of the last promise that it got while
-    /// it was not a suspect, or later if its sentinel reports that it hangs.
+    /// it was not a suspect, or later if it hangs or may have paused together with others.
     term: Instant,
     /// When the member's sentinel last reported that the daemon hangs.
     stalled_at: Option<Instant>,
@@ -80,7 +80,7 @@ pub struct Member {
     pub rejects_since: Instant,
 }
 
-/// A ring on which a former member has settled.
+/// A ring that a member has installed after the watched one.
 #[derive(Debug)]
 pub struct LaterRing {
     pub members: Vec<NodeId>,
@@ -437,6 +437,33 @@ impl Leases {
         let limit = self.stall_began() + terms.stall_limit + terms.ticks(4);
         if let Some(member) = self.members.get_mut(&node).filter(|member| member.incarnation == incarnation) {
             (member.stalled_at, member.term) = (Some(now), member.term.max(limit.min(now + terms.timeout)));
+        }
+    }
+
+    /// Records that `node` is on a `ring` of these `members`, if it has left the watched ring for that one.
+    pub fn on_later_ring(&mut self, node: NodeId, ring: RingId, members: &[NodeId], is_quorate: bool) {
+        if ring.seq <= self.ring.seq {
+            return;
+        }
+        if let Some(member) = self.members.get_mut(&node) {
+            member.later_ring = Some(LaterRing { members: members.to_vec(), is_quorate });
+        }
+    }
+
+    /// Keeps these members from counting as silent before `until`. That extends no promise.
+    pub fn postpone_removal(&mut self, nodes: &[NodeId], until: Instant) {
+        for node in nodes {
+            if let Some(member) = self.members.get_mut(node) {
+                member.term = member.term.max(until);
+            }
+        }
+    }
+
+    /// Makes these members count as silent only when the last of them does.
+    pub fn align_removals(&mut self, nodes: &[NodeId]) {
+        let members = self.all().filter(|(node, _)| nodes.contains(node));
+        if let Some(last) = members.map(|(node, member)| self.silent_at(node, member)).max() {
+            self.postpone_removal(nodes, last - self.raised);
         }
     }
 

@@ -5,6 +5,7 @@
 //!
 //! - If this node's own lease has expired, it steps down (`step_down`).
 //! - A member is rejected when this node's promise to it has expired, or later if its daemon hangs (`reject_silent`).
+//!   Members that may have paused together are rejected together (`silence`).
 //! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`). In a
 //!   classic gather the joins choose the members, so nobody follows another member's rejections there.
 //! - A member that exceeds the stall limit, or a stall budget that the operator has set, is rejected (`limits`).
@@ -13,17 +14,20 @@
 //! failed. `Terms::ticks` and `Terms::margin` define the tick and the margin, and the parent module the other terms.
 
 mod limits;
+mod silence;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::NodeId;
 
+use self::silence::CommonSilence;
 use super::cause::Cause;
 use super::contact::pacer::Pacer;
 use super::contact::peers::Peers;
 use super::contact::stall::{StallClock, STALL};
 use super::contact::verdict::{self, Evidence, Record};
 use super::lease::{Leases, Member};
+use super::totem::negotiation::Agreement;
 use super::totem::round::Round;
 use super::totem::state::{Demand, State};
 use crate::config::MAX_MESSAGES;
@@ -112,6 +116,7 @@ pub struct Monitor {
     pub pacer: Pacer,
     pub sync: SyncWait,
     newest: Newest,
+    silence: CommonSilence,
     /// When the sequence number was last seen to grow in consecutive checks without a token visit in between.
     streamed: Instant,
     /// When the last round of status requests was due.
@@ -138,6 +143,15 @@ impl Monitor {
         Monitor { pacer: Pacer::new(seed), ..Monitor::default() }
     }
 
+    /// Starts to watch a ring, before its first visit.
+    pub fn watch(&mut self, agreement: Agreement, me: NodeId, now: Instant) {
+        if self.leases.terms.is_none() {
+            self.stalls = StallClock::new(now);
+        }
+        self.silence.end();
+        self.leases.watch(agreement, me, now);
+    }
+
     /// Records a token visit in which this node has `sent` frames. `progress` is true if the ring is delivering. If it
     /// `is_quiet`, the rotation has brought no frames, and a hold may follow.
     #[inline]
@@ -149,6 +163,7 @@ impl Monitor {
         self.pacer.check_at(self.quiet_until(terms));
         if now < self.quiet_until(terms) {
             self.pacer.end_grace();
+            self.silence.end();
             (self.resumed, self.surprised) = (None, None);
         }
         // If this node's link slows down, its statuses queue up behind its data. The members can then renew their
@@ -229,11 +244,15 @@ impl Monitor {
     /// If they could not, the silent members may have paused with this node, and no quorum is waiting for its own to end.
     fn is_left_behind(&self, rule: &QuorumRule) -> bool {
         let mut side = BTreeSet::new();
-        for (_, member) in self.leases.all().filter(|(_, member)| member.has_gone_on()) {
-            match &member.later_ring {
-                Some(ring) if ring.is_quorate => return true,
-                Some(ring) => side.extend(&ring.members),
-                None => side.extend(self.leases.all().map(|(node, _)| node).filter(|it| !member.rejects.contains(it))),
+        for (_, member) in self.leases.all() {
+            if let Some(ring) = &member.later_ring {
+                if ring.is_quorate {
+                    return true;
+                }
+                side.extend(&ring.members);
+            } else if member.has_gone_on() {
+                let nodes = self.leases.all().map(|(node, _)| node);
+                side.extend(nodes.filter(|node| !member.rejects.contains(node)));
             }
         }
         !side.is_empty() && rule.could_be_quorate(&Vec::from_iter(side))
@@ -261,11 +280,10 @@ impl Monitor {
             };
         }
         self.pacer.resume(grace, now);
-        // The other machines may have paused too. The last of them may resume a third of the timeout later, and must
-        // then read its frames. After a shorter pause the leases leave time for that, and an extension would only keep
-        // a cut-off node quorate beyond the margin of sbd.
+        // The other machines may have paused too. After a shorter pause the leases leave time for them to resume, and
+        // an extension would only keep a cut-off node quorate beyond the margin of sbd.
         if pause >= terms.timeout / 2 {
-            self.pacer.allow_extension(now + terms.timeout / 3 + READING_MAX + terms.margin() * 2, now);
+            self.pacer.allow_extension(now + resume_spread(terms), now);
             // The token may be lost meanwhile. As on corosync, members that answer get a round to pass it on.
             self.leases.spared_until = now + terms.round();
         }
@@ -300,6 +318,9 @@ impl Monitor {
         if let Some(until) = self.pacer.grace(!self.is_left_behind(scene.rule), now) {
             self.pacer.set_deadline(Some(until));
             return (poll, None);
+        }
+        if self.silence.follow(&mut self.leases, terms, scene.rule, scene.env.me, now) {
+            self.stalls.restart_wait(now);
         }
         let demand = self.step_down(terms, scene).or_else(|| {
             self.reject_silent(terms, scene);
@@ -414,8 +435,13 @@ impl Monitor {
         };
         let silent: Vec<_> =
             self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.responses.answered()))).collect();
+        let mut companions: BTreeSet<NodeId> = BTreeSet::new();
         for (node, time) in silent {
             self.reject(node, Cause::Outvoted(time), now, scene.outputs);
+            companions.extend(self.silence.companions(node, now));
+        }
+        for node in companions {
+            self.reject(node, Cause::Omitted, now, scene.outputs);
         }
         self.hard_deadline(expiry, terms, scene).filter(|deadline| *deadline <= now)?;
         if scene.rule.quorate_members.is_some() && scene.env.rules.on(Mutation::MinorityRing) {
@@ -557,6 +583,12 @@ impl Monitor {
             assert!(!self.leases.has_rejected(), "a ring that has synchronized has dismissed its former members");
         }
     }
+}
+
+/// By how much the last of several machines that have paused together may answer later than the first. It may resume a
+/// third of the timeout later, and must then read its frames.
+fn resume_spread(terms: Terms) -> Span {
+    terms.timeout / 3 + READING_MAX + terms.margin() * 2
 }
 
 fn is_faulty(member: &Member, now: Instant) -> bool {

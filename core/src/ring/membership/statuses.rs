@@ -12,7 +12,7 @@ use super::admission::candidacy::{INTEREST, PERIOD};
 use super::admission::rescue::Occasion;
 use super::cause::Cause;
 use super::contact::exchange::Receipt;
-use super::lease::{LaterRing, Member};
+use super::lease::Member;
 use super::monitor::{Poll, Scene};
 use super::totem::state::{Demand, State, Transition};
 use super::Membership;
@@ -84,12 +84,11 @@ impl Membership {
         // not fresh. Nor does a single node that only waits for a device which could make it quorate.
         let stands_alone = has(flag::DEVICE) && status.members == [from] && self.rule.could_be_quorate(&[from]);
         let moved_on = (has(flag::SETTLED) || stands_alone) && is_foreign && !status.members.contains(&me);
-        let mut demand = None;
-        if moved_on {
-            demand = self.release(from, run, ring.seq, Cause::MovedOn, call);
-            if let Some(member) = self.monitor.leases.get_mut(from).filter(|member| member.released) {
-                member.later_ring = Some(LaterRing { members: status.members.clone(), is_quorate: has(flag::QUORATE) });
-            }
+        let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
+        if is_foreign {
+            // Until a ring has settled, the flag describes the ring before it.
+            let is_quorate = has(flag::SETTLED) && has(flag::QUORATE);
+            self.monitor.leases.on_later_ring(from, ring, &status.members, is_quorate);
         }
         let terms = self.exchange_terms(call.env);
         // A node stops padding when the new ring's first token arrives there, which can be a rotation earlier than here.

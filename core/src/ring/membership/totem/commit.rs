@@ -20,7 +20,7 @@ use crate::ring::membership::admission::candidacy::INTEREST;
 use crate::ring::membership::admission::reunion::REUNION;
 use crate::ring::membership::cause::Cause;
 use crate::ring::membership::contact::peers::Peer;
-use crate::ring::membership::contact::stall::{StallClock, UNCHARGED};
+use crate::ring::membership::contact::stall::UNCHARGED;
 use crate::ring::membership::lease::Member;
 use crate::ring::membership::lease::Permit;
 use crate::ring::membership::Membership;
@@ -153,12 +153,9 @@ impl Membership {
     #[cold]
     pub(in crate::ring) fn watch(&mut self, env: &Env) {
         let Some(agreement) = self.negotiation.agreement.take() else { return };
-        if self.monitor.leases.terms.is_none() {
-            self.monitor.stalls = StallClock::new(env.now);
-        }
         self.admission.merge = None;
         agreement.members.iter().for_each(|(node, run)| _ = self.peers.meet(*node, *run));
-        self.monitor.leases.watch(agreement, env.me, env.now);
+        self.monitor.watch(agreement, env.me, env.now);
     }
 
     pub(in crate::ring) fn install_singleton(&mut self, permit: Permit, call: &mut Call<'_>) -> Transition {
