@@ -54,8 +54,7 @@ impl CommonSilence {
             return true;
         }
 
-        // After a shorter silence, the other members have a third of the timeout left anyway.
-        let is_silent = |it: &Member| it.responses.is_missing() && it.responses.waited(now) >= terms.timeout / 3;
+        let is_silent = |member: &Member| has_long_silence(member, terms, now);
         let silent = leases.nodes(|it| it.rejected.is_none() && is_silent(it));
         let mut rest = leases.nodes(|it| it.rejected.is_none() && !is_silent(it));
         rest.push(me);
@@ -74,4 +73,12 @@ impl CommonSilence {
         }
         &self.members
     }
+}
+
+/// Whether a member has not answered at all for a third of the timeout, not counting pauses of this node. If it answers
+/// sooner, the members that have fallen silent with it have that much time left anyway.
+fn has_long_silence(member: &Member, terms: Terms, now: Instant) -> bool {
+    let responses = &member.responses;
+    let silence = now.since(responses.answered()).min(responses.waited(now));
+    responses.is_missing() && silence >= terms.timeout / 3
 }
