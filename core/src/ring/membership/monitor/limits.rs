@@ -61,8 +61,11 @@ impl Monitor {
         exhausted.retain(|node| outliers.contains(node));
         // Nodes that were cut off together are removed together or not at all. Otherwise the clients on one of them
         // would see another leave, although the two are still connected.
-        let can_spare = self.can_spare(&exhausted, scene) && scene.env.rules.on(Mutation::StallBudget);
-        for node in exhausted.into_iter().filter(|_| can_spare) {
+        let are_all = exhausted.len() == charged.len();
+        if !are_all || !self.can_spare(&exhausted, scene) || !scene.env.rules.on(Mutation::StallBudget) {
+            return;
+        }
+        for node in exhausted {
             let (count, total) = scene.peers[node].budget.charges(stall.end());
             self.reject(node, Cause::StallBudget { count, total }, now, scene.outputs);
         }
