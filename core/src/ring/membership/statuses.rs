@@ -80,10 +80,9 @@ impl Membership {
     ) -> Option<Demand> {
         let (&Env { me, now, .. }, has) = (call.env, |flag: u16| status.flags & flag != 0);
         let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
-        // A node that has settled on a ring without this one no longer needs this node's promise, even if the frame is
-        // not fresh. Nor does a single node that only waits for a device which could make it quorate.
-        let stands_alone = has(flag::DEVICE) && status.members == [from] && self.rule.could_be_quorate(&[from]);
-        let moved_on = (has(flag::SETTLED) || stands_alone) && is_foreign && !status.members.contains(&me);
+        // A node that has moved on to a ring without this one no longer needs this node's promise, even if the frame is
+        // not fresh.
+        let moved_on = is_foreign && !status.members.contains(&me) && self.has_left_old_quorum(from, &status);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
         if is_foreign {
             // Until a ring has settled, the flag describes the ring before it.
@@ -130,6 +129,23 @@ impl Membership {
             self.send_status(from, replies - 1, Some(echo), call);
         }
         demand
+    }
+
+    /// Whether the sender of a status can no longer report the quorum of a ring before its present one.
+    fn has_left_old_quorum(&self, from: NodeId, status: &Status) -> bool {
+        if status.flags & flag::SETTLED != 0 {
+            return true;
+        }
+        if status.flags & flag::DEVICE == 0 {
+            return false;
+        }
+        // The sender's ring only waits for its device, whose arbiter may in turn wait for this node's next ring.
+        if self.rule.could_be_quorate(&status.members) {
+            // A single node that the device could make quorate never steps down, and so relies on no promise.
+            status.members == [from]
+        } else {
+            status.flags & flag::QUORATE == 0
+        }
     }
 
     fn on_member_status(
