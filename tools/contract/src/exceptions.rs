@@ -9,6 +9,7 @@ use crate::bounds::{Bounds, Cause};
 use crate::history::View;
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, Period, Run};
+use crate::scenario::{Action, Step};
 use crate::state::{Health, State};
 
 /// The time for which a removal is held against a node.
@@ -175,6 +176,22 @@ pub fn restart_without_provider(bounds: Bounds) -> Duration {
 /// Scenario: the simulator's test `each_fragment_of_a_safe_message_may_add_one_bound_under_loss`.
 pub fn gap_with_safe_fragments(bounds: Bounds, fragments: u32) -> Duration {
     bounds.gap(Cause::Silence) * (1 + fragments)
+}
+
+/// The starts of the repeated outages in `period` that follow the start or end of a daemon. Each gets a gap of its own.
+/// A short repair can advance the membership change of that daemon without completing it. The new ring's token then
+/// renews all promises, although no message is delivered.
+///
+/// Scenario: `short-repair-advances-a-change`.
+pub(crate) fn outages_during_a_change(run: &Run<'_>, period: &Period) -> Vec<Duration> {
+    let since = period.start.saturating_sub(run.bounds(period.start).back());
+    let changes_members = |step: &&Step| matches!(step.action, Action::Start(_) | Action::Stop(_) | Action::Kill(_));
+    let Some(change) = run.scenario.steps().iter().filter(changes_members).find(|step| step.at >= since) else {
+        return Vec::new();
+    };
+    let is_silent = |state: &State| !state.frozen().is_empty() || state.losses().any(|loss| loss == 100);
+    let outages = run.conditions.spans(period.clone(), is_silent);
+    outages.iter().skip(1).map(|outage| outage.start).filter(|start| *start > change.at).collect()
 }
 
 /// The part of `period` in which `node` and `ring`, both without quorum, stay apart because a quorate ring is stalled

@@ -36,6 +36,8 @@ pub struct Incident {
     pub senders: Nodes,
     /// The longest gap within a spared group.
     pub gap: Duration,
+    /// The times at which a repeated outage begins that gets a gap of its own, in ascending order.
+    pub new_gaps: Vec<Duration>,
 }
 
 /// Something that a group should not have suffered.
@@ -106,10 +108,22 @@ impl Incident {
             Some(format!("{text}, although the fault is elsewhere"))
         };
         let limit = self.gap.saturating_add(history.resolution);
-        let gap = self.unexplained(|group| group.gaps(self.senders, history, &self.period, limit));
+        let gap = self.unexplained(|group| {
+            let mut gaps = group.gaps(self.senders, history, &self.period, limit);
+            gaps.retain(|gap| self.longest_part(&gap.period) > limit);
+            gaps
+        });
         let gap = gap.map(|text| format!("{text}; the bound is {}", seconds(self.gap)));
         let found = [(Property::Tolerance, early.or_else(spread)), (Property::BoundedGap, gap)];
         found.into_iter().filter_map(|(property, text)| Some(Violation { property, text: text? })).collect()
+    }
+
+    /// The longest part of a `gap` that belongs to one outage.
+    fn longest_part(&self, gap: &Period) -> Duration {
+        let mut borders = vec![gap.start];
+        borders.extend(self.new_gaps.iter().filter(|at| gap.contains(at)));
+        borders.push(gap.end);
+        borders.windows(2).map(|part| part[1] - part[0]).max().unwrap_or_default()
     }
 
     /// The first harm that hits a spared group, whichever end of a broken link is blamed at that time.

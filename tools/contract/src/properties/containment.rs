@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::budget::has_used_up_budget;
 use crate::bounds::{Bounds, Cause};
-use crate::exceptions::{device_wait, hang_counts_as_silence, yields_to_a_silent_node};
+use crate::exceptions::{device_wait, hang_counts_as_silence, outages_during_a_change, yields_to_a_silent_node};
 use crate::history::View;
 use crate::incident::{Group, Incident};
 use crate::model::{Episode, Hit, MOST_LOSS};
@@ -66,6 +66,7 @@ fn incident(run: &Run<'_>, episode: &Episode, period: Period) -> Incident {
         spared,
         senders: present,
         gap: gap + device_wait(run),
+        new_gaps: outages_during_a_change(run, &period),
         period,
     }
 }

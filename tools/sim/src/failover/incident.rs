@@ -57,6 +57,7 @@ pub(super) fn of(plan: &Plan, world: &World, sender: usize) -> Option<Incident> 
     let gap = if loss > MOST_LOSS.into() { bounds.gap_under_heavy_loss() } else { bounds.gap(cause) };
     let fragments = (world.options.load.longest as u32).div_ceil(FRAGMENT);
     Some(Incident {
+        new_gaps: Vec::new(),
         period: Duration::ZERO..Duration::MAX,
         all: Group { nodes: all, has_votes },
         tolerated,
