@@ -81,6 +81,12 @@ impl Fabric {
         }
     }
 
+    /// Whether some link passes pings, but silently drops packets that are smaller than the minimum MTU.
+    pub fn has_undersized_link(&self, now: u64) -> bool {
+        let is_undersized = |(lane, spec): (&Lane, &LinkSpec)| now < lane.mtu_until && lane.mtu < spec.minimum_mtu();
+        self.lanes.iter().flatten().any(|lanes| lanes.iter().zip(&self.links).any(is_undersized))
+    }
+
     /// The MTU of the sender's interface, if the datagram exceeds it.
     pub(super) fn refuses(&self, datagram: &Datagram) -> Option<u32> {
         let mtu = self.interfaces[datagram.sender()][datagram.link()];
