@@ -7,13 +7,13 @@ STORM_SECONDS ?= 1800
 # run alone, because they measure time or need both CPUs.
 VERIFY_ALONE     = deny test-loaded bench-check
 VERIFY_WAITING   = test-upgrade test-stack test-failures test-replica lab-contract
-VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-large mutations loom fuzz
+VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-large mutations loom fuzz campaign
 VERIFY_PLATFORMS = test-lib32 test-without-corosync test-container test-packages test-cts test-vm test-rpm test-emulated
 SOAK = quorum-search sim-contract sim-failover sim-relay sim-large lab-scenarios lab-compare lab-self-check lab-slow
 # $(call gate,SETTINGS) runs the stages that follow it. The settings reach the parts through the environment. A part's
 # result also depends on the variables in GATE_VARIABLES.
 GATE_VARIABLES = ONE_IN FUZZ_SECONDS QUORUM_DEPTHS RELEASE_TREE RELEASES SCENARIOS SCENARIO KIND SEED SCHEDULES ARCHES \
-                 DAEMON CTS_ARGS TEST_ARGS GENERATIONS
+                 DAEMON CTS_ARGS TEST_ARGS GENERATIONS CAMPAIGN_SEEDS CAMPAIGN_SECONDS
 gate = $(1) EVENSONG_REQUIRE_ALL=1 GATE_SETTINGS="$(foreach name,$(GATE_VARIABLES),$(name)=$($(name)))" bash tools/gate.sh $@
 
 .PHONY: verify verify-platforms soak soak-sweeps soak-random
@@ -43,9 +43,8 @@ soak:
 soak-sweeps:
 	@$(call gate) '$(SOAK)'
 
-# First the property tests and the tests on real daemons, including the storm of restarts and partitions. Then the
-# simulator, with a quarter of SOAK_SECONDS for each of: ordinary runs; knet links, SA Forum services and failover; flow
-# control; and runs with half an hour of continuous faults.
+# First the property tests and the tests on real daemons, including the storm of restarts and partitions. Then a
+# campaign takes three quarters of SOAK_SECONDS, and runs with half an hour of continuous faults take the rest.
 soak-random: need stage
 	export PROPTEST_RNG_SEED="$$(date +%s)"; echo "PROPTEST_RNG_SEED=$$PROPTEST_RNG_SEED"; \
 	    PROPTEST_CASES=4096 $(CARGO) test $(UNIT_TESTS) --tests
@@ -54,15 +53,7 @@ soak-random: need stage
 	$(CARGO) test $(SYSTEM_TESTS) --test diagnosis -- --ignored
 	EVENSONG_SEED="$$(date +%s)" EVENSONG_SEEDS=100 $(CARGO) test $(SYSTEM_TESTS) --test differential -- --include-ignored
 	EVENSONG_LAB_KNET=1 $(CARGO) test $(SYSTEM_TESTS) --test backpressure -- --skip over_knet
-	$(SIM) --seed "$$(date +%s)000000" --seeds 1000000000 \
-	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
-	for profile in links saf failover; do \
-	    $(SIM) --profile $$profile --seed "$$(date +%s)000000" \
-	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 12)) --keep-going || exit; \
-	done
-	for profile in $(LOAD_PROFILES) $(LOAD_PROFILES:%='% --knet'); do \
-	    $(SIM) --profile $$profile --seed "$$(date +%s)000000" \
-	        --seeds 1000000000 --time $$(($(SOAK_SECONDS) / 24)) --keep-going || exit; \
-	done
+	$(MAKE) --no-print-directory campaign CAMPAIGN_SECONDS=$$(($(SOAK_SECONDS) * 3 / 4)) \
+	    CAMPAIGN_STATE=target/soak-campaign.json
 	$(SIM) --profile storm --seed "$$(date +%s)" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going

@@ -16,13 +16,19 @@ SCENARIO_SEEDS = 20
 # the search with longer timeouts.
 SELF_CHECKS = faults:1000 slow:200 operator:200 network:200
 LOAD_PROFILES = congestion readers reader-faults
+# A campaign ends after this many seeds or seconds. With neither, it takes ten minutes.
+CAMPAIGN_SEEDS   ?=
+CAMPAIGN_SECONDS ?= $(if $(CAMPAIGN_SEEDS),,600)
+CAMPAIGN_STATE   ?= target/campaign.json
 
-.PHONY: sim sim-check sim-contract sim-failover sim-relay sim-large sim-hashes mutations quorum-search
+.PHONY: campaign sim sim-check sim-contract sim-failover sim-relay sim-large sim-hashes mutations quorum-search
 
 help::
 	@echo
 	@echo 'The simulator:'
 	@echo '  make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
+	@echo '  make campaign      new seeds of the profiles and searches, with the failures by kind; can be resumed'
+	@echo '                     (CAMPAIGN_SECONDS=600, or CAMPAIGN_SEEDS=N)'
 	@echo '  make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
 	@echo '  make sim-contract  the membership contract: the searches, more seeds of the scenarios, and the explorer'
 	@echo '  make sim-failover  50,000 simulated clusters with one bad node'
@@ -34,6 +40,11 @@ help::
 
 sim:
 	$(SIM) $(if $(SIM_ARGS),$(SIM_ARGS),--seeds 300 --keep-going)
+
+campaign:
+	@mkdir -p $(dir $(CAMPAIGN_STATE))
+	$(CARGO) run -q --profile campaign -p evensong-sim -- campaign --state $(CAMPAIGN_STATE) \
+	    $(CAMPAIGN_SEEDS:%=--seeds %) $(CAMPAIGN_SECONDS:%=--time %)
 
 sim-check:
 	$(run_sim_tests)
@@ -56,7 +67,7 @@ sim-large:
 	$(SIM) --profile large --seeds $(call seeds,500) --keep-going
 
 sim-hashes:
-	@for profile in mixed membership plain hostile links saf failover $(LOAD_PROFILES); do \
+	@for profile in mixed membership distant plain hostile links saf failover $(LOAD_PROFILES); do \
 	    report=$$($(SIM) --profile $$profile --seeds 200) || { echo "$$report"; exit 1; }; \
 	    echo "$$profile: $$(echo "$$report" | grep '^trace hash')"; \
 	done

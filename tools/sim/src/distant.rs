@@ -23,7 +23,7 @@ const TIMEOUTS: [(Option<u32>, Option<u32>); 8] = [
 /// The options of a run of [`Profile::Distant`].
 pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 50);
-    let drawn = rng.pick(&[3, 4, 5, 5, 6, 7, 8, 9]);
+    let drawn = rng.pick(&[3, 3, 4, 4, 5, 5, 5, 6, 7, 9]);
     let nodes = nodes.unwrap_or(drawn);
     let mut options = Options::draw(seed, Profile::Membership, Some(nodes));
     options.profile = Profile::Distant;
@@ -36,6 +36,9 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
 
     let mut longest_hop = failure / 20;
     if options.plain_hosts > 0 {
+        // If a rotation is longer than `totem.merge`, two stand-ins keep forming rings among themselves: the first to
+        // install a ring meets a foreign node at once, and the last then hands its old failed marks to the next gather.
+        options.plain_hosts = 1;
         // corosync's protocol needs the token back within the token timeout, however long the failure timeout is.
         longest_hop = longest_hop.min(totem.token.0 / 2 / nodes as u64);
     }
@@ -47,8 +50,11 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let change = 20 * hop * nodes as u64;
     options.fault_every = rng.pick(&[failure / 3, failure, failure + change / 2, 2 * failure + change]);
     options.outage = rng.pick(&[failure / 2, 2 * failure, 4 * failure]);
-    options.fault_time = change + options.fault_every * rng.between(3, 12);
+    options.fault_time = change + options.fault_every * rng.between(2, 8);
+    options.events_max = options.events_max.min(20_000);
     options.load.think = options.load.think.max(change / 4);
+    // A client sends the fragments of a large message one `think` apart, which would outlast the run.
+    options.load.partial = 0;
     if options.load.life > 0 {
         options.load.life = options.load.life.max(change);
     }

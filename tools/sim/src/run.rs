@@ -238,7 +238,10 @@ pub fn settle(world: &mut World, within: Span) -> Outcome {
 pub fn finish(world: &mut World) -> Outcome {
     let before = world.checker.configs.len();
     world.events_end = u64::MAX;
-    world.probe();
+    // The probes look for needless holds of the token, which a long rotation hides.
+    if world.options.profile != Profile::Distant {
+        world.probe();
+    }
     world.run_until(world.now + (2 * world.totem.token.0).max(promise_wait(world)));
     if world.wrong.is_none() && world.checker.configs.len() != before {
         return Outcome::Stuck("the membership changed after the cluster had settled, without a fault".to_owned());

@@ -20,31 +20,31 @@ enum Source {
     Search(Search),
 }
 
-/// Each source with its share of `CYCLE` consecutive seeds. Membership has the most orders of events, and so gets most
-/// seeds. The profiles with heavy load get few, because each of their seeds takes as long as ten others. The profiles
-/// `storm` and `large` take hundreds of times as long, and are left to `make soak`.
+/// Each source with its share of `CYCLE` consecutive seeds. The shares favour the runs that have the most membership
+/// changes for their CPU time: a seed with heavy load takes as long as ten others. The profiles `storm` and `large` take
+/// hundreds of times as long, and are left to `make soak`.
 const SHARES: [(Source, u64); 21] = [
     (Source::Profile(Profile::Distant), 200),
-    (Source::Profile(Profile::Mixed), 120),
-    (Source::Profile(Profile::Membership), 120),
-    (Source::Profile(Profile::Failover), 120),
-    (Source::Profile(Profile::Links), 70),
-    (Source::Profile(Profile::Relay), 30),
-    (Source::Profile(Profile::Saf), 15),
-    (Source::Profile(Profile::Hostile), 10),
-    (Source::Profile(Profile::Plain), 5),
-    (Source::Profile(Profile::Congestion), 3),
-    (Source::Profile(Profile::Readers), 2),
-    (Source::Profile(Profile::ReaderFaults), 2),
+    (Source::Profile(Profile::Failover), 280),
+    (Source::Profile(Profile::Membership), 70),
+    (Source::Profile(Profile::Links), 50),
+    (Source::Profile(Profile::Mixed), 40),
+    (Source::Profile(Profile::Hostile), 30),
+    (Source::Profile(Profile::Relay), 15),
+    (Source::Profile(Profile::Saf), 5),
+    (Source::Profile(Profile::Plain), 1),
+    (Source::Profile(Profile::Congestion), 1),
+    (Source::Profile(Profile::Readers), 1),
+    (Source::Profile(Profile::ReaderFaults), 1),
     (Source::OverKnet(Profile::Congestion), 1),
     (Source::OverKnet(Profile::Readers), 1),
     (Source::OverKnet(Profile::ReaderFaults), 1),
-    (Source::Search(Search::Faults), 130),
-    (Source::Search(Search::Together), 80),
-    (Source::Search(Search::Operator), 50),
-    (Source::Search(Search::Network), 20),
-    (Source::Search(Search::Slow), 15),
-    (Source::Search(Search::Longer), 5),
+    (Source::Search(Search::Together), 140),
+    (Source::Search(Search::Faults), 120),
+    (Source::Search(Search::Operator), 30),
+    (Source::Search(Search::Network), 7),
+    (Source::Search(Search::Slow), 4),
+    (Source::Search(Search::Longer), 2),
 ];
 const CYCLE: u64 = 1000;
 /// Consecutive seeds are this far apart in the cycle, so that a short campaign meets all common sources. It has no
