@@ -8,7 +8,8 @@ COMMIT_0.2.0   := 8b19d55c01cacc49d76a58e8f25de5854774cee5
 COMMIT_0.3.0   := ae9cb158879b238ca06656cb728bb2172cf17fbc
 COMMIT_0.4.0   := b5bd6f941a02645ca07ec42e44c3175f3d9654ca
 COMMIT_0.5.0   := 5c0f046780de738bfe14c97f49107b3b99882a70
-RELEASE_BUILDS := $(addprefix target/release-,0.1.0 0.2.0 0.3.0 0.4.0 0.5.0)
+COMMIT_0.6.0   := 5cd411fbc819b27eb3c132959a2b0c8e85bae60b
+RELEASE_BUILDS := $(addprefix target/release-,0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0)
 RELEASE_TREE   ?= $(RELEASE_BUILDS)
 
 # Every target that uses the staged tree depends on stage, so its programs need not check the tree again.
@@ -75,7 +76,7 @@ help::
 	@echo '  make test-stack    the long tests with pacemaker or a quorum device, and the rolling switch from corosync'
 	@echo '  make test-failures fail each kind of system call of a running daemon, and exhaust its limits; needs root'
 	@echo '  make test-replica  replicated state and an election in C, through 50 faults; needs root'
-	@echo '  make test-upgrade  build releases 0.1.0 to 0.5.0 from git, and run their clients and daemons with this build'
+	@echo '  make test-upgrade  build releases 0.1.0 to 0.6.0 from git, and run their clients and daemons with this build'
 	@echo '                     (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo '  make loom          model-check the wake-up protocol of the shared-memory ring buffers'
 	@echo '  make fuzz          fuzz the IPC and wire decoders, FUZZ_SECONDS=120 for each target'
