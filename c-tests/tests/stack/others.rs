@@ -1,12 +1,17 @@
 //! Runs dlm_controld, sbd and corosync-notifyd on evensong.
 
 use std::fs::File;
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use c_tests::lab::Engine;
+use c_tests::observer::Observer;
 use c_tests::{Program, Running};
+use nix::sys::signal::Signal;
 
-use crate::{assert_evensong_libraries, await_output, cluster, installed, program, quorum, serve, shown, TIMEOUT};
+use crate::{
+    assert_evensong_libraries, await_output, cluster, default_timers, installed, program, quorum, serve, shown, TIMEOUT,
+};
 
 /// A script that imitates the DLM kernel module with plain files: a directory for its settings, and devices that can be
 /// opened but never produce an event. With it, dlm_controld can do everything except create a lockspace.
@@ -59,12 +64,61 @@ fn dlm_controld_reports_which_node_left_and_why() {
     assert_evensong_libraries(&lab, 1);
     let log = "dlm_tool dump";
     await_output(&lab, 1, log, &["set_configfs_node 3 10.88.0.3 local 0"]);
-    running[2].signal(nix::sys::signal::Signal::SIGTERM);
+    running[2].signal(Signal::SIGTERM);
     await_output(&lab, 1, log, &["left reason nodedown 0 procdown 0 leave 1"]);
     lab.node(2).kill();
     await_output(&lab, 1, log, &["left reason nodedown 1 procdown 0 leave 0"]);
     agree(&["node 1 M"]);
     assert!(running[1].wait_within(TIMEOUT).is_some(), "dlm_controld did not exit with its daemon");
+}
+
+/// Nodes 2 and 3 share a datastore that stalls for longer than the failure timeout. dlm_controld kills a node that
+/// leaves and returns. It may do so to node 1, which has formed a ring of its own meanwhile, but not to the other two.
+#[test]
+#[ignore = "takes a minute: make test-slow"]
+fn dlm_controld_keeps_two_machines_that_pause_together() {
+    if !installed(&["dlm_controld", "dlm_tool"]) {
+        return;
+    }
+    // Ten runs, five at a time.
+    for _ in 0..2 {
+        std::thread::scope(|scope| {
+            for _ in 0..5 {
+                scope.spawn(pause_two_machines_under_dlm);
+            }
+        });
+    }
+}
+
+fn pause_two_machines_under_dlm() {
+    let Some(lab) = cluster(Engine::Evensong, 3, 3, default_timers(quorum(""), None)) else { return };
+    let _running = [1, 2, 3].map(|number| {
+        lab.node(number).shell(MODULE);
+        serve(&lab, number, "dlm_controld -D --enable_fencing 0")
+    });
+    for number in [1, 2, 3] {
+        await_output(&lab, number, "dlm_tool status", &["quorate 1", "node 1 M", "node 2 M", "node 3 M"]);
+    }
+    let mut observers = [2, 3].map(|number| Observer::start(lab.node(number)));
+    lab.wait_until("the clients run", || observers.iter_mut().all(|one| one.history().has_members(&[1, 2, 3])));
+
+    lab.node(2).signal_all(Signal::SIGSTOP);
+    lab.node(3).signal_all(Signal::SIGSTOP);
+    sleep(Duration::from_secs(12));
+    lab.node(2).signal_all(Signal::SIGCONT);
+    sleep(Duration::from_millis(700));
+    lab.node(3).signal_all(Signal::SIGCONT);
+    // This is longer than the failure timeout, so every removal has happened by then.
+    sleep(Duration::from_secs(12));
+
+    for observer in &mut observers {
+        let history = observer.history();
+        let are_together = history.views.iter().all(|view| view.members.contains(&2) && view.members.contains(&3));
+        assert!(are_together, "{}", lab.log_tails());
+    }
+    for number in [2, 3] {
+        await_output(&lab, number, "dlm_tool status", &["quorate 1", "node 2 M", "node 3 M"]);
+    }
 }
 
 /// A loop device that all nodes share. The kernel detaches it when its last user has closed it.

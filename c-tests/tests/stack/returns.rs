@@ -157,3 +157,17 @@ fn a_pause_of_all_machines_stops_no_resource() {
         assert_eq!((stack.operations(), stack.fencing_requests()), ([1, 0], 0), "{}", stack.lab.log_tails());
     });
 }
+
+/// Nodes 2 and 3 share a datastore that stalls for longer than the failure timeout. Node 1 keeps running without quorum.
+#[test]
+#[ignore = "takes two minutes: make test-slow"]
+fn a_pause_of_two_machines_of_three_fences_nobody() {
+    repeat(Cluster::new(3), 3, true, |mut stack| {
+        stack.take(Action::Pause(2), Duration::ZERO);
+        stack.take(Action::Pause(3), SETTLE);
+        stack.take(Action::Resume(2), Duration::from_secs(2));
+        stack.take(Action::Resume(3), SETTLE);
+        assert_eq!(stack.fencing_requests(), 0, "{}", stack.lab.log_tails());
+        await_output(&stack.lab, 1, "crm_mon -1", &["partition with quorum", &online(3), "Started node1"]);
+    });
+}
