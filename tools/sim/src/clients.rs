@@ -184,7 +184,7 @@ impl World {
             State::Joining => {
                 if self.checker.stream(client as u32).is_some() {
                     self.clients[client].state = State::Member;
-                } else if program.is_none() && self.clients_rng.one_in(4) {
+                } else if program.is_none() && !self.quiet && self.clients_rng.one_in(4) {
                     self.send_burst(client, false);
                 }
                 self.act_later(client, MILLI);

@@ -21,6 +21,9 @@ const MILLI: u64 = 1_000_000;
 /// `Options::events_max + CALM_EVENTS` events.
 const CALM_EVENTS: u64 = 5_000_000;
 
+/// Every time of the membership contract grows by this many rotations of the token.
+const CHANGE_ROTATIONS: u64 = 20;
+
 /// The outcome of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -130,7 +133,8 @@ pub fn play(world: &mut World) -> Outcome {
     if world.options.profile == Profile::Hostile {
         return Outcome::Ok;
     }
-    let late = last_arrival(world);
+    // On a slow path, the token needs some rotations to renew a promise that a fault has shortened.
+    let late = last_arrival(world) + CHANGE_ROTATIONS * rotation(world);
     world.end_faults();
     if max > 0 {
         // Limit this phase too, or the clients could queue more messages than a short run can deliver.
@@ -146,7 +150,7 @@ pub fn play(world: &mut World) -> Outcome {
     }
     let mut outcome = settle(world, bound(world));
     if outcome == Outcome::Ok && world.now < late {
-        // A delayed join from the fault phase may still cause a membership change.
+        // A delayed join from the fault phase, or such a promise, may still cause a membership change.
         world.run_until(late);
         outcome = settle(world, bound(world));
     }
@@ -193,8 +197,12 @@ pub fn bound(world: &World) -> Span {
     let removal = world.totem.failure.map_or(classic, |config| classic.max(config.stall_limit.0));
     let probation = if world.checker.most_removals() > 0 { probation(world) } else { 0 };
     let rounds = if world.options.plain_hosts > 0 { world.hosts.len().max(2) as u64 } else { 2 };
-    let rotation = (world.options.link.delay + world.options.link.jitter) * world.hosts.len() as u64;
-    Span(rounds * (removal + 3_000 * MILLI + 20 * rotation) + probation)
+    Span(rounds * (removal + 3_000 * MILLI + CHANGE_ROTATIONS * rotation(world)) + probation)
+}
+
+/// The longest time that the token needs for a rotation, while the network has no fault.
+fn rotation(world: &World) -> u64 {
+    (world.options.link.delay + world.options.link.jitter) * world.hosts.len() as u64
 }
 
 /// The longest time for which the contract lets a removed node wait.

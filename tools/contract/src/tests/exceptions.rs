@@ -178,3 +178,22 @@ fn a_lost_member_may_stay_apart_from_a_node_whose_vote_the_stalled_rest_needs() 
     };
     assert_eq!([21.0, 16.0].map(is_late), [false, true]);
 }
+
+/// The second outage begins at 10.6 s, and the bound is 13.69 s.
+#[test]
+fn an_outage_during_a_membership_change_has_a_gap_of_its_own() {
+    let start = Story::named("short-repair-advances-a-change");
+    let has_long_gap = |story: &Story, end| story.clone().stall(5.0, end).violated().contains(&BoundedGap);
+    assert_eq!([24.25, 24.5].map(|end| has_long_gap(&start, end)), [false, true]);
+    let no_change = Story::of("nodes 5; at 5: cut 3 - * for 5.3; at 10.6: cut 3 - * for 20; end at 36");
+    assert!(has_long_gap(&no_change, 24.25));
+}
+
+/// Nodes 1 and 2 pause together, and node 3 goes on alone. Node 2 then forms a quorate ring with node 3.
+#[test]
+fn a_resumed_node_waits_longer_only_beside_peers_that_cannot_be_quorate() {
+    let start = Story::of("nodes 3; at 0: pause 1 for 12; at 0: pause 2 for 12; at 12: cut 1 - 2; end at 20");
+    let removed = start.ring(8.0, &[3], false).ring(12.1, &[2, 3], true);
+    let bound = 12.0 + 1.6 + 8.03 / 3.0;
+    assert_bound(OneQuorateSide, [bound - 0.01, bound + 0.01], |at| removed.clone().ring(at, &[1], false).violated());
+}

@@ -283,6 +283,14 @@ fn machines_that_resume_within_a_third_of_the_timeout_keep_quorum() {
 }
 
 #[test]
+fn machines_that_pause_beside_a_minority_stay_together_and_share_the_next_quorate_ring() {
+    let start = Story::of("nodes 3; at 0: pause 2 for 12; at 0: pause 3 for 14; end at 20").ring(8.0, &[1], false);
+    assert_eq!(start.clone().ring(14.1, &[1, 2, 3], true).violated(), []);
+    let without_3 = start.ring(12.5, &[1, 2], true).ring(14.1, &[1, 2, 3], true);
+    assert_eq!(without_3.violated(), [RecoveryTogether]);
+}
+
+#[test]
 fn a_majority_does_not_withhold_quorum_for_good() {
     let until = |end| Story::of(&format!("nodes 3; at 0: stop 3; end at {end}")).ring(0.1, &[1, 2], false).violated();
     assert_eq!([11.5, 11.6].map(|end| until(end).contains(&Return)), [false, true]);
