@@ -450,7 +450,7 @@ impl Leases {
         }
     }
 
-    /// Keeps these members from counting as silent before `until`. That extends no promise.
+    /// Keeps these members from counting as silent before `until`. Only their answers earn them longer promises.
     pub fn postpone_removal(&mut self, nodes: &[NodeId], until: Instant) {
         for node in nodes {
             if let Some(member) = self.members.get_mut(node) {

@@ -288,6 +288,7 @@ impl Monitor {
             self.leases.spared_until = now + terms.round();
         }
         self.leases.excuse_all(now);
+        self.suspects = 0;
         self.stalls.observe(true, now);
     }
 

@@ -178,9 +178,9 @@ impl Membership {
         }
         member.flags = status.flags;
         leases.on_answer(from, sent, Span::from_millis(status.promise_ms.into()));
-        if is_news && status.rejected.contains(&me) {
+        if applies && status.rejected.contains(&me) {
             // `Scene::is_closed` explains why a classic gather does not answer a rejection with another one.
-            if is_closed {
+            if is_closed && (is_news || is_active) {
                 self.monitor.reject(from, Cause::RejectsThisNode, now, call.outputs);
             }
         } else if ring == leases.ring && is_active {

@@ -8,6 +8,9 @@
 //! - When the first answers, the others get as much time to follow as that member grants them itself.
 //! - A node that must step down cannot wait, and gives up the whole group.
 //!
+//! A split looks the same until a member answers. A member that was cut off has itself been waiting for others, and says
+//! so in its status. The group is then dissolved, because the other side's timeouts have kept running.
+//!
 //! ```text
 //!            0                               F
 //!   node 2   |----------- paused --------|...:.......... node 1 hears node 2 ...
@@ -22,57 +25,82 @@ use crate::ring::membership::lease::{Leases, Member};
 use crate::ring::terms::Terms;
 use crate::time::Instant;
 use crate::votes::QuorumRule;
+use crate::wire::status::flag;
 
 /// The common silence of the current stall. A stall has at most one, so members that answer only now and then cannot
 /// postpone their removal again and again.
 #[derive(Debug, Default)]
-pub struct CommonSilence {
-    /// Empty if there has been no common silence.
-    members: Vec<NodeId>,
-    /// The end of the wait for the other members, once the first has answered.
-    wait_end: Option<Instant>,
+pub enum CommonSilence {
+    /// There has been none.
+    #[default]
+    None,
+    /// None of these members has answered yet.
+    Unbroken(Vec<NodeId>),
+    /// One of the members has resumed, and the others have until this time to follow.
+    Resuming { members: Vec<NodeId>, until: Instant },
+    /// The members had not paused.
+    Dissolved,
 }
 
 impl CommonSilence {
     /// The ring has made progress, or has been replaced.
     #[inline]
     pub fn end(&mut self) {
-        self.members.clear();
-        self.wait_end = None;
+        *self = CommonSilence::None;
     }
 
     /// Follows the members' answers, and postpones their removal. Returns true if the wait has just begun.
     pub fn follow(&mut self, leases: &mut Leases, terms: Terms, rule: &QuorumRule, me: NodeId, now: Instant) -> bool {
-        if self.wait_end.is_some() {
-            return false;
-        }
-        let has_answered = |node: &NodeId| leases.get(*node).is_some_and(|it| !it.responses.is_missing());
-        if self.members.iter().filter(|node| leases.is_active(**node)).any(has_answered) {
-            let wait_end = now + resume_spread(terms);
-            self.wait_end = Some(wait_end);
-            leases.postpone_removal(&self.members, wait_end);
-            return true;
+        match self {
+            CommonSilence::None => {}
+            CommonSilence::Unbroken(members) => {
+                let has_answered = |node: &NodeId, it: &Member| members.contains(node) && !it.responses.is_missing();
+                let first = leases.active().find(|(node, member)| has_answered(node, member));
+                if let Some((_, first)) = first {
+                    if first.flags & flag::WAITING != 0 {
+                        *self = CommonSilence::Dissolved;
+                        return false;
+                    }
+                    let until = now + resume_spread(terms);
+                    leases.postpone_removal(members, until);
+                    *self = CommonSilence::Resuming { members: std::mem::take(members), until };
+                    return true;
+                }
+            }
+            CommonSilence::Resuming { .. } | CommonSilence::Dissolved => return false,
         }
 
-        let is_silent = |member: &Member| has_long_silence(member, terms, now);
-        let silent = leases.nodes(|it| it.rejected.is_none() && is_silent(it));
-        let mut rest = leases.nodes(|it| it.rejected.is_none() && !is_silent(it));
-        rest.push(me);
+        let silent = silent_together(leases, terms, now);
+        let mut rest = vec![me];
+        rest.extend(leases.active().map(|(node, _)| node).filter(|node| !silent.contains(node)));
         if silent.len() > 1 && !rule.could_be_quorate(&rest) {
             leases.align_removals(&silent);
-            self.members = silent;
+            *self = CommonSilence::Unbroken(silent);
         }
         false
     }
 
     /// The members that must be given up together with `node`.
     pub fn companions(&self, node: NodeId, now: Instant) -> &[NodeId] {
-        let is_over = self.wait_end.is_some_and(|end| end <= now);
-        if is_over || !self.members.contains(&node) {
-            return &[];
+        let members = match self {
+            CommonSilence::Unbroken(members) => members,
+            CommonSilence::Resuming { members, until } if now < *until => members,
+            _ => return &[],
+        };
+        if members.contains(&node) {
+            members
+        } else {
+            &[]
         }
-        &self.members
     }
+}
+
+/// The active members with a long silence that began no more than a third of the timeout after the first such silence.
+fn silent_together(leases: &Leases, terms: Terms, now: Instant) -> Vec<NodeId> {
+    let silent = || leases.active().filter(|(_, member)| has_long_silence(member, terms, now));
+    let Some(first) = silent().map(|(_, member)| member.responses.answered()).min() else { return Vec::new() };
+    let together = silent().filter(|(_, member)| member.responses.answered().since(first) <= terms.timeout / 3);
+    together.map(|(node, _)| node).collect()
 }
 
 /// Whether a member has not answered at all for a third of the timeout, not counting pauses of this node. If it answers
