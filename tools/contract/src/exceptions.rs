@@ -178,20 +178,23 @@ pub fn gap_with_safe_fragments(bounds: Bounds, fragments: u32) -> Duration {
     bounds.gap(Cause::Silence) * (1 + fragments)
 }
 
-/// The starts of the repeated outages in `period` that follow the start or end of a daemon. Each gets a gap of its own.
-/// A short repair can advance the membership change of that daemon without completing it. The new ring's token then
-/// renews all promises, although no message is delivered.
+/// The starts of the repeated outages in `period` that interrupt the membership change for a daemon that has started or
+/// ended. Each gets a gap of its own. A short repair can advance that change without completing it, and the new ring's
+/// token then renews all promises, although no message is delivered.
 ///
 /// Scenario: `short-repair-advances-a-change`.
 pub(crate) fn outages_during_a_change(run: &Run<'_>, period: &Period) -> Vec<Duration> {
-    let since = period.start.saturating_sub(run.bounds(period.start).back());
-    let changes_members = |step: &&Step| matches!(step.action, Action::Start(_) | Action::Stop(_) | Action::Kill(_));
-    let Some(change) = run.scenario.steps().iter().filter(changes_members).find(|step| step.at >= since) else {
-        return Vec::new();
+    let is_pending = |step: &Step, time: Duration| {
+        let (Action::Start(changed) | Action::Stop(changed) | Action::Kill(changed)) = step.action else {
+            return false;
+        };
+        let has_no_ring_since = |node: usize| run.view_at(node, time).is_some_and(|view| view.at < step.at);
+        step.at < time && run.conditions.at(time).running().without(changed).iter().any(has_no_ring_since)
     };
     let is_silent = |state: &State| !state.frozen().is_empty() || state.losses().any(|loss| loss == 100);
     let outages = run.conditions.spans(period.clone(), is_silent);
-    outages.iter().skip(1).map(|outage| outage.start).filter(|start| *start > change.at).collect()
+    let starts = outages.iter().skip(1).map(|outage| outage.start);
+    starts.filter(|start| run.scenario.steps().iter().any(|step| is_pending(step, *start))).collect()
 }
 
 /// The part of `period` in which `node` and `ring`, both without quorum, stay apart because a quorate ring is stalled

@@ -20,6 +20,13 @@ const TIMEOUTS: [(Option<u32>, Option<u32>); 8] = [
     (Some(500), None),
 ];
 
+/// The longest delay in a ring with corosync, in nanoseconds. Such a ring is outside the fault model. On the model's
+/// slowest paths, stand-ins alone fail to form a ring in one seed of 16, because late joins keep marking nodes failed.
+const MIXED_HOP_MAX: u64 = 5_000_000;
+/// The timeouts of such a ring. Its rotation is long only compared with the ticks of a short failure timeout.
+const MIXED_TIMEOUTS: [(Option<u32>, Option<u32>); 3] =
+    [(None, Some(500)), (None, Some(1000)), (Some(1000), Some(500))];
+
 /// The options of a run of [`Profile::Distant`].
 pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 50);
@@ -28,21 +35,18 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let mut options = Options::draw(seed, Profile::Membership, Some(nodes));
     options.profile = Profile::Distant;
 
-    let (token, failure_timeout) = rng.pick(&TIMEOUTS);
+    let is_mixed = options.plain_hosts > 0;
+    let (token, failure_timeout) = if is_mixed { rng.pick(&MIXED_TIMEOUTS) } else { rng.pick(&TIMEOUTS) };
     let token_coefficient = rng.pick(&[None, Some(0)]);
     options.totem = TotemOptions { token, token_coefficient, failure_timeout, ..TotemOptions::default() };
     let totem = TotemConfig::derive(&options.totem, nodes);
     let failure = totem.failure.expect("fast membership is on by default").timeout.0;
 
-    let mut longest_hop = failure / 20;
-    if options.plain_hosts > 0 {
-        // If a rotation is longer than `totem.merge`, two stand-ins keep forming rings among themselves: the first to
-        // install a ring meets a foreign node at once, and the last then hands its old failed marks to the next gather.
+    let mut hop = failure / 20 * rng.pick(&[10, 25, 50, 99]) / 100;
+    if is_mixed {
         options.plain_hosts = 1;
-        // corosync's protocol needs the token back within the token timeout, however long the failure timeout is.
-        longest_hop = longest_hop.min(totem.token.0 / 2 / nodes as u64);
+        hop = hop.min(MIXED_HOP_MAX);
     }
-    let hop = longest_hop * rng.pick(&[10, 25, 50, 99]) / 100;
     options.link.jitter = hop * rng.pick(&[0, 1, 20]) / 100;
     options.link.delay = hop - options.link.jitter;
 

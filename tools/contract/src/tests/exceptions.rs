@@ -182,11 +182,11 @@ fn a_lost_member_may_stay_apart_from_a_node_whose_vote_the_stalled_rest_needs() 
 /// The second outage begins at 10.6 s, and the bound is 13.69 s.
 #[test]
 fn an_outage_during_a_membership_change_has_a_gap_of_its_own() {
-    let start = Story::named("short-repair-advances-a-change");
+    let start = Story::named("short-repair-advances-a-change").ring(0.1, &[1, 3, 4, 5], true);
     let has_long_gap = |story: &Story, end| story.clone().stall(5.0, end).violated().contains(&BoundedGap);
     assert_eq!([24.25, 24.5].map(|end| has_long_gap(&start, end)), [false, true]);
-    let no_change = Story::of("nodes 5; at 5: cut 3 - * for 5.3; at 10.6: cut 3 - * for 20; end at 36");
-    assert!(has_long_gap(&no_change, 24.25));
+    let earlier = Story::of("nodes 5; at 4: stop 5; at 5: cut 3 - * for 5.3; at 10.6: cut 3 - * for 20; end at 36");
+    assert!(has_long_gap(&earlier.ring(4.1, &[1, 2, 3, 4], true), 24.25), "that change was complete");
 }
 
 /// Nodes 1 and 2 pause together, and node 3 goes on alone. Node 2 then forms a quorate ring with node 3.

@@ -9,7 +9,7 @@ use super::failure::Failure;
 use crate::contract::suite;
 use crate::knet::{over_knet, overloaded_by_corosync, KnetOptions};
 use crate::options::{Options, Profile};
-use crate::run;
+use crate::run::{self, Outcome};
 
 /// A source of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,8 +70,15 @@ fn source_of(seed: u64) -> Source {
     unreachable!("the shares add up to the cycle")
 }
 
-/// Plays a seed.
+/// Plays a seed. A panic in drawing or judging it is a failure too.
 pub fn play(seed: u64) -> Played {
+    std::panic::catch_unwind(|| play_source(seed)).unwrap_or_else(|_| {
+        let arguments = format!("campaign --seed {seed} --seeds 1");
+        Played { time: Duration::ZERO, failure: Failure::of_run(&Outcome::Crash(run::last_panic()), arguments) }
+    })
+}
+
+fn play_source(seed: u64) -> Played {
     match source_of(seed) {
         Source::Profile(profile) => play_profile(Options::draw(seed, profile, None), ""),
         Source::OverKnet(profile) => {

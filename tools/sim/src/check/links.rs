@@ -31,7 +31,7 @@ impl Failover {
         if self.formed.is_some_and(|formed| formed != configs || missing.is_some()) {
             let text = missing.unwrap_or_else(|| "a new ring has formed".to_owned());
             // Such a link is noticed at once only while large frames are sent, and otherwise by the periodic search.
-            if world.knet.as_ref().is_some_and(|knet| knet.fabric.has_undersized_link(world.now)) {
+            if world.knet.as_ref().is_some_and(|knet| knet.fabric.has_undersized_link()) {
                 return wrong(Property::PathMtu, format!("a link's MTU is below the minimum, and {text}"));
             }
             return wrong(Property::Failover, format!("every pair of nodes had a working link, but {text}"));

@@ -81,9 +81,9 @@ impl Fabric {
         }
     }
 
-    /// Whether some link passes pings, but silently drops packets that are smaller than the minimum MTU.
-    pub fn has_undersized_link(&self, now: u64) -> bool {
-        let is_undersized = |(lane, spec): (&Lane, &LinkSpec)| now < lane.mtu_until && lane.mtu < spec.minimum_mtu();
+    /// Whether some link passes pings, but keeps dropping packets below the minimum MTU after the faults have ended.
+    pub fn has_undersized_link(&self) -> bool {
+        let is_undersized = |(lane, spec): (&Lane, &LinkSpec)| lane.mtu_until == NEVER && lane.mtu < spec.minimum_mtu();
         self.lanes.iter().flatten().any(|lanes| lanes.iter().zip(&self.links).any(is_undersized))
     }
 
