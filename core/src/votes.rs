@@ -93,9 +93,22 @@ impl QuorumRule {
     /// not give this side an equal claim, as `two_node` or a device would. The side has these `votes`, and consists of
     /// the nodes for which `has` is true.
     pub(crate) fn is_outvoted(&self, votes: u64, has: impl Fn(NodeId) -> bool) -> bool {
-        let has_claim =
-            votes >= self.unaided.into() || votes >= self.with_help.into() && self.wins_tie(&has) != Some(false);
-        !has_claim && self.could_suffice(u64::from(self.total).saturating_sub(votes), |node| !has(node))
+        let rest = u64::from(self.total).saturating_sub(votes);
+        let has_help = match self.wins_tie(&has) {
+            // Against a majority, which an odd total allows, votes from outside the quorate ring win no tie.
+            Some(true) if rest >= self.unaided.into() => self.has_half_of_quorate_ring(&has),
+            Some(wins) => wins,
+            None => true,
+        };
+        let has_claim = votes >= self.unaided.into() || votes >= self.with_help.into() && has_help;
+        !has_claim && self.could_suffice(rest, |node| !has(node))
+    }
+
+    /// Whether this node's ring is quorate, and the members for which `has` is true have at least half of its votes.
+    fn has_half_of_quorate_ring(&self, has: impl Fn(NodeId) -> bool) -> bool {
+        let members = self.quorate_members.iter().flatten().copied();
+        let selected = self.sum(members.clone().filter(|node| has(*node)));
+        self.has_quorum() && 2 * selected >= self.sum(members)
     }
 
     /// Whether an outside node could rely on the promises of these sorted `members` that they will not be quorate
@@ -161,6 +174,18 @@ mod tests {
         assert_eq!(halves(Some(&[1])), [(true, false), (false, true)]);
         assert_eq!(halves(Some(&[1, 3])), [(true, true); 2]);
         assert_eq!(halves(Some(&[])), [(true, true); 2]);
+    }
+
+    #[test]
+    fn two_of_five_win_a_tie_only_with_half_of_the_quorate_ring() {
+        let rule = QuorumRule {
+            with_help: 2,
+            tie_holders: Some(vec![NodeId(1)]),
+            quorate_members: Some([1, 2, 3, 4].map(NodeId).to_vec()),
+            ..QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId))
+        };
+        let is_outvoted = |side: [u32; 2]| rule.is_outvoted(2, |node| side.contains(&node.0));
+        assert_eq!([[1, 2], [1, 5]].map(is_outvoted), [false, true]);
     }
 
     #[test]
