@@ -6,9 +6,10 @@
 //! - If this node's own lease has expired, it steps down (`step_down`).
 //! - A member is rejected when this node's promise to it has expired, or later if its daemon hangs (`reject_silent`).
 //!   Members that may have paused together are rejected together (`silence`).
-//! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`). In a
-//!   classic gather the joins choose the members, so nobody follows another member's rejections there.
+//! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`).
 //! - A member that exceeds the stall limit, or a stall budget that the operator has set, is rejected (`limits`).
+//!
+//! The last two rules rest during a classic gather, in which the joins and corosync's timeouts choose the members.
 //!
 //! A *long visit* is a token visit whose frames take so long to transmit that the token is late although no node has
 //! failed. `Terms::ticks` and `Terms::margin` define the tick and the margin, and the parent module the other terms.
@@ -325,9 +326,10 @@ impl Monitor {
         }
         let demand = self.step_down(terms, scene).or_else(|| {
             self.reject_silent(terms, scene);
-            if scene.is_closed {
-                self.resolve_conflicts(terms, scene);
+            if !scene.is_closed {
+                return None;
             }
+            self.resolve_conflicts(terms, scene);
             (poll == Poll::Due).then(|| self.enforce_limit(terms, scene)).flatten()
         });
         self.pacer.set_deadline(self.next_expiry(terms, scene));
