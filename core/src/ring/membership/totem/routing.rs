@@ -2,8 +2,8 @@
 //!
 //! Nodes with fast membership append a `Mark` to their joins and merge-detects, and form rings in a *closed* gather
 //! whose members are decided beforehand. They fall back to corosync's *classic* gather only when they meet a daemon
-//! without fast membership, or a member that has met one. The frames of any other foreign node merely start the
-//! exchange of status frames that leads to its admission. `membership` defines the other terms.
+//! without fast membership, or a node that has met one and waits for them. The frames of any other foreign node
+//! merely start the exchange of status frames that leads to its admission. `membership` defines the other terms.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -117,7 +117,13 @@ impl Membership {
                 self.on_closed_join(join, mark, call)
             }
             (Sender::Outdated | Sender::Guest, _) => None,
-            (Sender::Foreign, _) if mark.is_none() && self.is_open(call.env) => self.on_classic_join(join, call),
+            // A node with fast membership that has met a classic daemon waits for every node in its lists, until its
+            // consensus timeout marks them failed.
+            (Sender::Foreign, None)
+                if (mark.is_none() || join.proc.contains(&call.env.me)) && self.is_open(call.env) =>
+            {
+                self.on_classic_join(join, call)
+            }
             _ => {
                 mark.inspect(|_| self.probe(join.from, false, call));
                 None
