@@ -47,7 +47,8 @@ impl Membership {
     pub(in crate::ring) fn reunion_wait(&mut self, members: &[NodeId], now: Instant) -> Span {
         let others = || members.iter().map(|node| &self.peers[*node].candidacy);
         let reunion = &mut self.admission.reunion;
-        if others().any(|it| it.says(flag::QUORATE, now)) {
+        // A node that waits for its quorum device still reports the quorum of an earlier ring.
+        if others().any(|it| it.says(flag::QUORATE, now) && !it.says(flag::DEVICE, now)) {
             reunion.former.clear();
         }
         if !self.rule.lacks_quorum() || !self.rule.could_be_quorate(members) || !reunion.lacks_former(members) {
