@@ -550,9 +550,14 @@ impl Leases {
         let terms = self.terms?;
         let needed = self.members.values().filter(|member| !member.is_replaced);
         let first_lapse = needed.map(|member| self.lapses_at(member, terms)).min()?;
-        // The promises of candidates do not count once the quorum threshold has been lowered.
-        let mut held = if rule.counts_absent_nodes() { self.from_candidates.clone() } else { BTreeMap::new() };
+        // A lowered quorum threshold counts only the votes of the quorate ring. The promises of candidates, and of the
+        // guests of a merge, then rule out no quorum.
+        let is_lowered = !rule.counts_absent_nodes();
+        let mut held = if is_lowered { BTreeMap::new() } else { self.from_candidates.clone() };
         for (node, member) in self.all() {
+            if is_lowered && rule.has_quorum_without(node) {
+                continue;
+            }
             let until = held.entry(node).or_default();
             *until = self.held_until(member, terms).max(*until);
         }

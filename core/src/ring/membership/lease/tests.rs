@@ -31,6 +31,20 @@ fn the_promise_of_a_node_that_has_not_noticed_its_removal_does_not_count() {
     assert_eq!(leases.expiry(NodeId(1), &rule), Some(TERMS.lease_end(at(1), TIMEOUT)));
 }
 
+/// Nodes 1, 3 and 4 have lowered their threshold to two votes, and are admitting node 2.
+#[test]
+fn the_promise_of_a_guest_does_not_count_beside_a_lowered_threshold() {
+    let (mut leases, members) = (Leases::default(), [1, 2, 3, 4].map(|id| (NodeId(id), RUN)).to_vec());
+    leases.watch(Agreement { ring: RingId { rep: NodeId(1), seq: 8 }, terms: TERMS, members }, NodeId(1), at(0));
+    for (node, second) in [(2, 20), (3, 1), (4, 1)] {
+        leases.on_answer(NodeId(node), at(second), TIMEOUT);
+    }
+    let quorate_members = Some([1, 3, 4].map(NodeId).to_vec());
+    let listed = QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId));
+    let rule = QuorumRule { total: 3, with_help: 2, unaided: 2, quorate_members, ..listed };
+    assert_eq!(leases.expiry(NodeId(1), &rule), Some(TERMS.lease_end(at(1), TIMEOUT)));
+}
+
 #[test]
 fn a_host_relies_on_no_promise_that_it_has_renounced_even_if_that_arrives_later() {
     let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
