@@ -108,5 +108,6 @@ fn silent_together(leases: &Leases, terms: Terms, now: Instant) -> Vec<NodeId> {
 fn has_long_silence(member: &Member, terms: Terms, now: Instant) -> bool {
     let responses = &member.responses;
     let silence = now.since(responses.answered()).min(responses.waited(now));
-    responses.is_missing() && silence >= terms.timeout / 3
+    // If the member's sentinel reports a hung daemon, its machine has not paused.
+    responses.is_missing() && silence >= terms.timeout / 3 && !member.is_hung(terms, now)
 }
