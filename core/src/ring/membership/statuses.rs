@@ -100,6 +100,10 @@ impl Membership {
             true => Receipt::Unproven,
             false => self.exchange.receive(&mut peer.contact, run, &status, terms, now),
         };
+        if needs_padding && has(flag::PADDED) && receipt == Receipt::Unproven {
+            // The reply below echoes nothing, so only this node's next request can establish contact.
+            peer.awaits_news = true;
+        }
         match receipt {
             Receipt::Duplicate => return demand,
             // Keep polling the sender. A merge detect would normally cause that, but none arrives if the path drops

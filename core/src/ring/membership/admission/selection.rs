@@ -36,7 +36,7 @@ impl Peers {
         polled.retain(|node| {
             let peer = self.entry(*node);
             let waits = peer.contact.is_busy(now);
-            // News of a ring releases a promise, so it does not wait.
+            // News releases a promise or establishes contact, so it does not wait.
             (peer.candidacy.take_turn(periods, peer.contact.sent, now) || host == Some(*node))
                 && (std::mem::take(&mut peer.awaits_news) || !waits)
         });

@@ -149,13 +149,10 @@ impl Contact {
     }
 
     /// Records that a new status has arrived. The path is not cut, so unanswered requests may be waiting in a queue.
-    /// Their age then stands for the round trip, which only a reply can measure. An age beyond the failure timeout
-    /// shows an outage instead, whose end must not slow the requests down.
+    /// Their age then stands for the round trip, which only a reply can measure.
     fn on_sign(&mut self, terms: Option<Terms>, now: Instant) {
-        let Some(terms) = terms else { return };
-        let age = now.since(self.awaited);
-        if self.unanswered > 0 && age < terms.timeout {
-            self.spacing = self.spacing.max(age.min(terms.ticks(BACKOFF_TICKS)));
+        if let Some(terms) = terms.filter(|_| self.unanswered > 0) {
+            self.spacing = self.spacing.max(now.since(self.awaited).min(terms.ticks(BACKOFF_TICKS)));
         }
     }
 

@@ -22,7 +22,8 @@ pub struct Peer {
     pub budget: Budget,
     /// Whether the path to the node may drop large frames, so that only statuses padded to full size prove contact.
     pub needs_full_size: bool,
-    /// Whether the node is a former member that has not yet been told of this node's new ring.
+    /// Whether the node waits for this node's next request: a former member for the news of its ring, or a node whose
+    /// padded status has had no echo yet.
     pub awaits_news: bool,
 }
 
