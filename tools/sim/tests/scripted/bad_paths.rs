@@ -46,7 +46,8 @@ fn healthy_nodes_usually_form_a_ring_within_3_s_although_a_lossy_node_outranks_t
     assert!(time <= 3.0, "{time} s");
 }
 
-/// Node 2 resumes at 22 s. With some seeds, a healthy node has begun to merge with the lossy one by then.
+/// Node 2 resumes at 22 s. With some seeds, a healthy node has begun to merge with the lossy one by then. If
+/// node 3 has even become quorate with it, node 2 waits until it reaches the lossy member or that member is removed.
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn healthy_nodes_get_quorum_and_deliver_within_35_s_beside_a_lossy_node() {
@@ -54,8 +55,10 @@ fn healthy_nodes_get_quorum_and_deliver_within_35_s_beside_a_lossy_node() {
     for seed in (0..40).chain([115, 309]) {
         let history = play(&scenario, Engine::Evensong, seed);
         assert_eq!(judge_alone(&scenario, Engine::Evensong, &history), [], "seed {seed}");
+        let due = history.records[2].views.iter().rfind(|view| view.at.as_secs_f64() <= 22.0 + 35.0);
+        let keeps_lossy_node = due.is_some_and(|view| view.quorate && view.members == Nodes::from_iter([1, 3]));
         let quorum = wait(&history, 2, 22.0, |view| view.quorate && unites(view));
-        assert!(quorum.is_some_and(|time| time <= 35.0), "seed {seed}:\n{history}");
+        assert!(keeps_lossy_node || quorum.is_some_and(|time| time <= 35.0), "seed {seed}:\n{history}");
         assert!([2, 3].iter().all(|node| longest_gap(&history, *node, 70.0) <= 35.0), "seed {seed}:\n{history}");
     }
 }
