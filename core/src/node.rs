@@ -337,7 +337,12 @@ impl Node {
                 .call(&mut self.shared, |registry, context| registry.instance::<Votequorum>().end_withholding(context));
         }
         self.sync.tick(&mut self.shared);
+        // The end of `last_man_standing_window` lowers the threshold without a message, even while the ring is stalled.
+        let votes_deadline = self.control.registry.instance::<Votequorum>().deadline();
         self.control.tick(&mut self.shared);
+        if votes_deadline.is_some_and(|due| due <= self.shared.now) && !self.shared.ring.is_synchronizing() {
+            self.update_quorum_rule();
+        }
         for key in self.control.registry.cmap_mut().take_due() {
             self.statistics.update(&key, &mut self.control.maps, &self.shared);
             self.update_health_keys(&key);
