@@ -83,6 +83,9 @@ pub struct Member {
 /// A ring that a member has installed after the watched one.
 #[derive(Debug)]
 pub struct LaterRing {
+    pub id: RingId,
+    /// Whether the member's synchronization waits for its quorum device.
+    pub awaits_device: bool,
     pub members: Vec<NodeId>,
     pub is_quorate: bool,
 }
@@ -440,14 +443,20 @@ impl Leases {
         }
     }
 
-    /// Records that `node` is on a `ring` of these `members`, if it has left the watched ring for that one.
-    pub fn on_later_ring(&mut self, node: NodeId, ring: RingId, members: &[NodeId], is_quorate: bool) {
-        if ring.seq <= self.ring.seq {
+    /// Records that `node` is on `ring`, if it has left the watched ring for that one.
+    pub fn on_later_ring(&mut self, node: NodeId, ring: LaterRing) {
+        if ring.id.seq <= self.ring.seq {
             return;
         }
         if let Some(member) = self.members.get_mut(&node) {
-            member.later_ring = Some(LaterRing { members: members.to_vec(), is_quorate });
+            member.later_ring = Some(ring);
         }
+    }
+
+    /// Whether any member that has left for `ring` waits there for its quorum device, and so holds up that whole ring.
+    pub fn awaits_device_on(&self, ring: RingId) -> bool {
+        let mut later_rings = self.members.values().filter_map(|member| member.later_ring.as_ref());
+        later_rings.any(|later| later.id == ring && later.awaits_device)
     }
 
     /// Keeps these members from counting as silent before `until`. Only their answers earn them longer promises.

@@ -12,7 +12,7 @@ use super::admission::candidacy::{INTEREST, PERIOD};
 use super::admission::rescue::Occasion;
 use super::cause::Cause;
 use super::contact::exchange::Receipt;
-use super::lease::Member;
+use super::lease::{LaterRing, Member};
 use super::monitor::{Poll, Scene};
 use super::totem::state::{Demand, State, Transition};
 use super::Membership;
@@ -82,12 +82,13 @@ impl Membership {
         let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
         // A node that has moved on to a ring without this one no longer needs this node's promise, even if the frame is
         // not fresh.
-        let moved_on = is_foreign && !status.members.contains(&me) && self.has_left_old_quorum(from, &status);
+        let moved_on = is_foreign && !status.members.contains(&me) && self.has_left_old_quorum(from, ring, &status);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
         if is_foreign {
             // Until a ring has settled, the flag describes the ring before it.
             let is_quorate = has(flag::SETTLED) && has(flag::QUORATE);
-            self.monitor.leases.on_later_ring(from, ring, &status.members, is_quorate);
+            let (members, awaits_device) = (status.members.clone(), has(flag::DEVICE));
+            self.monitor.leases.on_later_ring(from, LaterRing { id: ring, members, is_quorate, awaits_device });
         }
         let terms = self.exchange_terms(call.env);
         // A node stops padding when the new ring's first token arrives there, which can be a rotation earlier than here.
@@ -136,11 +137,11 @@ impl Membership {
     }
 
     /// Whether the sender of a status can no longer report the quorum of a ring before its present one.
-    fn has_left_old_quorum(&self, from: NodeId, status: &Status) -> bool {
+    fn has_left_old_quorum(&self, from: NodeId, ring: RingId, status: &Status) -> bool {
         if status.flags & flag::SETTLED != 0 {
             return true;
         }
-        if status.flags & flag::DEVICE == 0 {
+        if status.flags & flag::DEVICE == 0 && !self.monitor.leases.awaits_device_on(ring) {
             return false;
         }
         // The sender's ring only waits for its device, whose arbiter may in turn wait for this node's next ring.
