@@ -758,6 +758,12 @@ impl Node {
         self.flow.has_holds()
     }
 
+    /// How many copies of old frames the running recovery has sent so far, for the simulator.
+    #[cfg(feature = "simulated")]
+    pub fn copies_sent(&self) -> u32 {
+        self.shared.ring.copies_sent()
+    }
+
     /// The hash of the SA Forum replica's history and the hash of its contents, for the simulator.
     #[cfg(feature = "simulated")]
     pub fn saf_digest(&self) -> Option<(u64, u64)> {

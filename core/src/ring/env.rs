@@ -183,7 +183,7 @@ pub struct Call<'a> {
     pub outputs: &'a mut Outputs,
     /// This node's state on the installed ring.
     pub entry: CommitEntry,
-    /// The highest sequence number of the current ring, and the sender of that frame.
+    /// The sequence number and the sender of the newest frame. During recovery, that is the newest copy.
     pub high: (Seq, NodeId),
     /// If the ring has stalled, the member that keeps missing a frame.
     pub stalled: Option<NodeId>,

@@ -349,7 +349,7 @@ impl<M> Ring<M> {
             env: &self.env,
             outputs,
             entry: self.ordering.commit_entry(),
-            high: (self.ordering.high(), self.ordering.last_sender()),
+            high: self.ordering.newest(),
             stalled: self.detector.stalled_member(),
             resumed: self.detector.has_resumed(self.env.now),
             syncing: self.outbox.syncing,
@@ -818,6 +818,12 @@ impl<M> Ring<M> {
     /// The sequence number of the ring's newest frame; 0 before the first one.
     pub fn seq(&self) -> Seq {
         self.ordering.high()
+    }
+
+    /// How many copies of old frames the running recovery has sent so far, for the simulator.
+    #[cfg(feature = "simulated")]
+    pub fn copies_sent(&self) -> u32 {
+        self.ordering.newest_copy().map_or(0, |seq| seq.distance_from(self.env.rules.start()))
     }
 
     /// A value that changes with every visit that sends new frames: the number of frames that this node has originated.

@@ -551,9 +551,21 @@ impl<M> Ordering<M> {
         self.window.high()
     }
 
+    /// The sequence number and the sender of the newest frame. During recovery, that is the newest copy.
+    pub fn newest(&self) -> (Seq, NodeId) {
+        let window = self.recovery.as_ref().map_or(&self.window, |recovery| &recovery.window);
+        (window.high(), window.last_sender())
+    }
+
+    /// The sequence number of the newest copy, if a recovery is running.
+    #[cfg(feature = "simulated")]
+    pub fn newest_copy(&self) -> Option<Seq> {
+        self.recovery.as_ref().map(|recovery| recovery.window.high())
+    }
+
     /// The sender of the frame with the highest sequence number, while that frame is retained; otherwise 0.
     pub fn last_sender(&self) -> NodeId {
-        self.window.entries().next_back().map_or(NodeId(0), |entry| entry.origin)
+        self.window.last_sender()
     }
 
     #[inline]

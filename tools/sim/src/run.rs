@@ -23,6 +23,8 @@ const CALM_EVENTS: u64 = 5_000_000;
 
 /// Every time of the membership contract grows by this many rotations of the token.
 const CHANGE_ROTATIONS: u64 = 20;
+/// The frames that a recovery copies in that many rotations, with corosync's default window of 50.
+const CHANGE_COPIES: u32 = 50 * CHANGE_ROTATIONS as u32;
 
 /// The outcome of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -217,8 +219,17 @@ pub fn settle(world: &mut World, within: Span) -> Outcome {
     let mut end = world.now + within.0;
     let mut progress = world.checker.progress();
     let mut missing = None;
+    let mut most_copies = CHANGE_COPIES;
     while world.wrong.is_none() && world.now < end {
         world.run_until(world.now + 50 * MILLI);
+        // A long recovery postpones the limit only while it gets further than any before it, so one that keeps
+        // starting again still fails.
+        let daemons = world.hosts.iter().filter_map(|host| host.daemon.as_ref());
+        let copies = daemons.map(|daemon| daemon.node.copies_sent()).max().unwrap_or(0);
+        if copies > most_copies {
+            most_copies = copies;
+            end = end.max(world.now + bound(world).0);
+        }
         missing = world.missing_ring();
         if missing.is_none() {
             missing = world.checker.missing();

@@ -115,6 +115,11 @@ impl<M> Window<M> {
         self.high
     }
 
+    /// The sender of the frame with the highest sequence number, while that frame is retained; otherwise 0.
+    pub fn last_sender(&self) -> NodeId {
+        self.entries().next_back().map_or(NodeId(0), |entry| entry.origin)
+    }
+
     /// All frames up to here were delivered.
     pub fn delivered(&self) -> Seq {
         self.delivered

@@ -91,15 +91,16 @@ impl Monitor {
         }
         let limit = terms.stall_limit + self.leases.raised() + LIMIT_MARGIN + forming;
         let has_token = now.since(self.leases.visit()) < terms.stall_limit;
+        let is_advancing = has_token && now.since(self.newest.seen) < terms.stall_limit;
+        let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
         let demand = match scene.state {
             _ if waited < limit => return None,
             // A member that receives the token but no data leaves by itself.
             State::Settled if has_token => return None,
-            State::Commit(_) | State::Recovery { .. } | State::Synchronizing
-                if has_token && now.since(self.newest.seen) < terms.stall_limit =>
-            {
-                return None
-            }
+            State::Commit(_) | State::Synchronizing if is_advancing => return None,
+            // The same members would send all copies again from the start, so only a ring with guests gains by giving
+            // up a long recovery.
+            State::Recovery { .. } if is_advancing && guests.is_empty() => return None,
             State::Gather if self.anyone_says(flag::WAITING, scene) || self.reports().next().is_some() => return None,
             // Give the other members time to reject a node first.
             State::Gather if waited < limit + LIMIT_MARGIN => return None,
@@ -108,7 +109,6 @@ impl Monitor {
             State::Gather => Demand::Refuse,
             _ => Demand::Gather,
         };
-        let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
         if let Some((node, stalled)) = self.weakest(limit, scene).filter(|_| guests.is_empty()) {
             self.reject(node, Cause::StallLimit(stalled), now, scene.outputs);
             return None;
