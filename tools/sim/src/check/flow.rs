@@ -249,9 +249,11 @@ pub fn check_disconnect(program: Option<&Program>, limits: &ReaderLimits, now: u
     wrong(Property::Disconnect, text)
 }
 
-/// Once every reader has caught up or is gone, no node may know of a hold.
+/// Once every reader has caught up or is gone, no node that obeys holds may know of one. The other nodes may keep a
+/// stale hold, because a release is not sent to a ring in which no peer obeys it.
 pub fn check_released(world: &World) -> Checked {
-    match world.hosts.iter().find(|host| host.daemon.as_ref().is_some_and(|daemon| daemon.node.has_holds())) {
+    let mut obeying = world.hosts.iter().filter(|host| host.is_capable());
+    match obeying.find(|host| host.daemon.as_ref().is_some_and(|daemon| daemon.node.has_holds())) {
         Some(host) => wrong(Property::Backpressure, format!("node {} blocks senders, but no reader lags", host.id.0)),
         None => Ok(()),
     }
