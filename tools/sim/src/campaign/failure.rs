@@ -106,9 +106,11 @@ mod tests {
     #[test]
     fn outside_the_model_a_long_gap_breaks_no_promise_and_hides_none() {
         let judge = |loss: u8, properties: &[ContractProperty]| {
-            let scenario = evensong_contract::parse(&format!("nodes 3\nat 0: lose {loss}% 1 - *\nend at 9")).unwrap();
+            let scenario =
+                evensong_contract::parse(&format!("nodes 3\nat 0: lose {loss}% 1 - *\nend at 9")).expect("valid");
             let violations = properties.iter().map(|property| Violation { property: *property, text: String::new() });
-            let failure = Failure::of_scenario(&scenario, &Vec::from_iter(violations), String::new()).unwrap();
+            let failure =
+                Failure::of_scenario(&scenario, &Vec::from_iter(violations), String::new()).expect("a failure");
             (failure.severity, failure.kind)
         };
         let (gap, sides) = (ContractProperty::BoundedGap, ContractProperty::OneQuorateSide);
