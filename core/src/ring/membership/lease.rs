@@ -100,6 +100,12 @@ impl Member {
         matches!(self.rejected, Some(Cause::Ended | Cause::Left))
     }
 
+    /// The time of the member's last answer, or of its sentinel's last report if that is later.
+    pub fn last_sign(&self) -> Instant {
+        let answered = self.responses.answered();
+        self.stalled_at.map_or(answered, |reported| reported.max(answered))
+    }
+
     /// Whether the member's sentinel still reports that the daemon hangs.
     pub fn is_hung(&self, terms: Terms, now: Instant) -> bool {
         self.stalled_at.is_some_and(|at| now.since(at) < terms.lease())

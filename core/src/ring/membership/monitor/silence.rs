@@ -107,7 +107,7 @@ fn silent_together(leases: &Leases, terms: Terms, now: Instant) -> Vec<NodeId> {
 /// sooner, the members that have fallen silent with it have that much time left anyway.
 fn has_long_silence(member: &Member, terms: Terms, now: Instant) -> bool {
     let responses = &member.responses;
-    let silence = now.since(responses.answered()).min(responses.waited(now));
-    // If the member's sentinel reports a hung daemon, its machine has not paused.
-    responses.is_missing() && silence >= terms.timeout / 3 && !member.is_hung(terms, now)
+    // A report from the member's sentinel also shows that its machine was running.
+    let silence = now.since(member.last_sign()).min(responses.waited(now));
+    responses.is_missing() && silence >= terms.timeout / 3
 }
