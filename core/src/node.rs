@@ -342,6 +342,7 @@ impl Node {
         self.control.tick(&mut self.shared);
         if votes_deadline.is_some_and(|due| due <= self.shared.now) && !self.shared.ring.is_synchronizing() {
             self.update_quorum_rule();
+            self.shared.ring.membership_mut().request_check(self.shared.now);
         }
         for key in self.control.registry.cmap_mut().take_due() {
             self.statistics.update(&key, &mut self.control.maps, &self.shared);

@@ -253,6 +253,11 @@ impl Membership {
         self.update_protection();
     }
 
+    /// Makes the next check of the members due at once. A new rule can have ended this node's lease.
+    pub fn request_check(&mut self, now: Instant) {
+        self.monitor.pacer.set_deadline(Some(now));
+    }
+
     /// Recomputes whether this ring is leased and holds a majority of the votes. That affects its rank in merges, and
     /// how long a removed node must wait to be readmitted (its probation, see `budget`).
     fn update_protection(&mut self) {
