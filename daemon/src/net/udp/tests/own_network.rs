@@ -195,17 +195,22 @@ fn multicast_reaches_the_group() {
     });
 }
 
+/// Each configuration gets a namespace of its own. Another test's child process inherits all sockets until its exec, so
+/// an address is not reliably free again after its socket was closed.
 #[test]
 fn status_frames_reach_non_members_by_multicast() {
-    in_own_network(move || {
-        ip("link set lo multicast on");
-        ip("address add 10.9.0.1/24 dev lo");
-        ip("address add 10.9.0.2/24 dev lo");
-        let both = || [multicast("10.9.0.1", "10.9.0.2"), multicast("10.9.0.2", "10.9.0.1")];
-        exchange_status(name(both(), [2, 1]));
-        exchange_status(both().map(|config| NetConfig { peers: Vec::new(), discovery: true, ..config }));
-        exchange_status(both().map(|config| NetConfig { peers: Vec::new(), block_unlisted: false, ..config }));
-    });
+    let both = || [multicast("10.9.0.1", "10.9.0.2"), multicast("10.9.0.2", "10.9.0.1")];
+    let listed = name(both(), [2, 1]);
+    let discovered = both().map(|config| NetConfig { peers: Vec::new(), discovery: true, ..config });
+    let unlisted = both().map(|config| NetConfig { peers: Vec::new(), block_unlisted: false, ..config });
+    for configs in [listed, discovered, unlisted] {
+        in_own_network(move || {
+            ip("link set lo multicast on");
+            ip("address add 10.9.0.1/24 dev lo");
+            ip("address add 10.9.0.2/24 dev lo");
+            exchange_status(configs);
+        });
+    }
 }
 
 #[test]
