@@ -432,7 +432,7 @@ impl Node {
     fn drain_ring(&mut self) {
         loop {
             let Shared { ring, outputs, budget, now, .. } = &mut self.shared;
-            if budget.is_spent(outputs.len()) && ring.pause_delivery(true, *now) {
+            if budget.is_spent(outputs.len()) && ring.pause_delivery(*now) {
                 budget.pause(*now);
                 // A lasting backlog of deliveries must not keep the services from sending.
                 if self.control.registry.demand().has_output {
@@ -459,7 +459,7 @@ impl Node {
             }
         }
         if self.shared.budget.finish() {
-            self.shared.ring.pause_delivery(false, self.shared.now);
+            self.shared.ring.resume_delivery(self.shared.now);
         }
     }
 

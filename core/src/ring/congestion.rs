@@ -171,13 +171,15 @@ impl Bounds {
 }
 
 /// The time that the load may add to a rotation that takes `base` without load. The sender's link idles for that base,
-/// so a visit of four times its length uses four fifths of the link. If the ring is `shared` with a light sender, a
-/// short path gets no more than that, and a long one only two thirds.
-pub fn delay_target(base: Span, shared: bool) -> Span {
-    match shared {
-        true => (base * 4).clamp(DELAY_TARGET_SHARED, DELAY_TARGET).max(base * 2),
-        false => (base * 4).max(DELAY_TARGET),
-    }
+/// so a visit of four times its length uses four fifths of the link.
+pub fn delay_target(base: Span) -> Span {
+    (base * 4).max(DELAY_TARGET)
+}
+
+/// The [`delay_target`] while a light sender shares the ring. A short path gets no more than those four fifths, and a
+/// long one only two thirds.
+fn shared_delay_target(base: Span) -> Span {
+    (base * 4).clamp(DELAY_TARGET_SHARED, DELAY_TARGET).max(base * 2)
 }
 
 /// `value * numerator / denominator`, saturating.

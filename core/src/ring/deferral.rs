@@ -53,8 +53,12 @@ impl Deferral {
     pub fn admit(&mut self, token: Token, may_throttle: bool, members: usize, env: &Env) -> Option<Token> {
         // Each member may defer the token for an equal share of half of the token timeout.
         let share = Span(env.config.token.0 / 2 / members as u64);
-        let catching_up = self.catch_up.wait(token.seq, share, env.now).filter(|_| may_throttle);
-        let was_throttled = std::mem::replace(&mut self.throttled, self.throttle && may_throttle);
+        let mut catching_up = self.catch_up.wait(token.seq, share, env.now);
+        if !may_throttle {
+            catching_up = None;
+        }
+        let was_throttled = self.throttled;
+        self.throttled = self.throttle && may_throttle;
         if self.throttled {
             // A retransmitted token does not extend the wait.
             if !was_throttled {
@@ -66,7 +70,8 @@ impl Deferral {
             self.timer.set(until);
         } else {
             self.catch_up.on_visit(token.seq, may_throttle);
-            (self.token, self.timer) = (None, Timer::default());
+            self.token = None;
+            self.timer.stop();
             return Some(token);
         }
         self.token = Some(token);
@@ -75,9 +80,15 @@ impl Deferral {
 
     /// Returns the deferred token if it is due. A throttle request applies to one token only, and is cleared here.
     pub fn poll(&mut self, due: Instant) -> Option<Token> {
-        let token = self.token.take_if(|_| self.timer.expire(due))?;
-        self.throttle &= !std::mem::take(&mut self.throttled);
-        Some(token)
+        // The timer runs exactly while a token is deferred.
+        if !self.timer.expire(due) {
+            return None;
+        }
+        if self.throttled {
+            self.throttled = false;
+            self.throttle = false;
+        }
+        self.token.take()
     }
 
     pub fn set_throttle(&mut self, on: bool, now: Instant) {
@@ -90,7 +101,9 @@ impl Deferral {
     /// Records how far delivery has come. `delivered` is the last delivered frame while delivery is paused, and `None`
     /// while it is not paused.
     pub fn set_delivered(&mut self, delivered: Option<Seq>, now: Instant) {
-        if std::mem::replace(&mut self.catch_up.delivered, delivered) != delivered && !self.throttled {
+        let has_advanced = self.catch_up.delivered != delivered;
+        self.catch_up.delivered = delivered;
+        if has_advanced && !self.throttled {
             self.timer.hasten(now);
         }
     }

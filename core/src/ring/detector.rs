@@ -13,7 +13,9 @@ use super::env::Env;
 use super::timer::Timer;
 use crate::config::TotemConfig;
 use crate::health::Fault;
+use crate::seq::Seq;
 use crate::time::{Instant, Span};
+use crate::wire::token::Token;
 
 /// Random loss does not explain this many rotations with a retransmit request for the same frame.
 const FUTILE_ROTATIONS: u32 = 48;
@@ -43,6 +45,15 @@ pub enum Suspicion {
     FailedToSend,
     /// This member has missed one frame for longer than loss explains. Reported once per stall.
     Stalled(NodeId),
+}
+
+/// This node's part in a stall.
+#[derive(Clone, Copy, Debug)]
+pub struct OwnPart {
+    /// Whether this node has sent the missing frame, and no other member seems to have it.
+    pub is_only_source: bool,
+    /// Whether the other members are a majority without this node.
+    pub is_spare: bool,
 }
 
 /// Watches one ring.
@@ -114,7 +125,10 @@ impl FailureDetector {
     /// the token's arrival, because the token may never come.
     #[inline]
     pub fn take_warning(&mut self, env: &Env) -> Option<String> {
-        super::notices::late_token(env.now.since(self.awaited?), &env.config).inspect(|_| self.awaited = None)
+        let waited = env.now.since(self.awaited?);
+        let warning = super::notices::late_token(waited, &env.config)?;
+        self.awaited = None;
+        Some(warning)
     }
 
     #[inline]
@@ -127,48 +141,92 @@ impl FailureDetector {
     /// Records a token visit. `lagging` is the member, if any, that has kept the token's aru unchanged since the
     /// previous visit.
     pub fn on_visit(&mut self, lagging: Option<NodeId>, env: &Env) -> Option<Suspicion> {
-        let (now, config) = (env.now, &env.config);
         self.await_token(env);
         self.on_heartbeat(env);
         match lagging {
             Some(_) => self.aru_count += 1,
-            None => self.on_progress(now),
+            None => self.on_progress(env.now),
         }
-        self.last_chances = if lagging.is_some() && self.has_lagged(15, env) { self.last_chances + 1 } else { 0 };
-        let (rotations, lasted) = (self.aru_count, now.since(self.lagging_since));
-        if lagging == Some(env.me) && self.last_chances > 2 * LAST_CHANCES && self.has_lagged(16, env) {
-            return Some(Suspicion::FailedToReceive { rotations });
+        if lagging.is_some() && self.has_lagged(15, env) {
+            self.last_chances += 1;
+        } else {
+            self.last_chances = 0;
         }
-        if rotations <= 1 {
-            (self.lagging_since, self.unpaced, self.confirmed) = (now, None, None);
+        let has_no_chance_left = self.last_chances > 2 * LAST_CHANCES && self.has_lagged(16, env);
+        if lagging == Some(env.me) && has_no_chance_left {
+            return Some(Suspicion::FailedToReceive { rotations: self.aru_count });
         }
-        self.lagging = lagging.map(|member| (member, now));
-        // corosync leaves after `fail_recv_const` rotations, however little time they took.
-        let about_to_leave = rotations >= config.fail_recv_const / 4 * 3;
-        let futile = rotations >= FUTILE_ROTATIONS.saturating_add(config.miss_count_const);
-        let member = lagging.filter(|_| futile && (lasted >= STALL_AFTER || about_to_leave))?;
-        self.unpaced.get_or_insert(Span(lasted.0 / u64::from(rotations - 1)));
-        let overdue = about_to_leave || lasted >= CONFIRM_AFTER.min(Span(config.fail_recv_time.0 / 2));
-        (overdue && self.confirmed.replace(member).is_none()).then_some(Suspicion::Stalled(member))
+
+        if self.aru_count <= 1 {
+            self.lagging_since = env.now;
+            self.unpaced = None;
+            self.confirmed = None;
+        }
+        self.lagging = lagging.map(|member| (member, env.now));
+        self.check_stall(lagging?, env)
     }
 
-    /// Whether the ring is stalled, and more than `LAST_CHANCES` visits have passed since the lagging member used up
-    /// 15/16 of both limits for the failure to receive (rotations and time).
+    /// Decides whether the lag of `member` is a stall. Returns the suspicion once, when the stall is confirmed.
+    fn check_stall(&mut self, member: NodeId, env: &Env) -> Option<Suspicion> {
+        let config = &env.config;
+        let rotations = self.aru_count;
+        let lasted = env.now.since(self.lagging_since);
+        if rotations < FUTILE_ROTATIONS.saturating_add(config.miss_count_const) {
+            return None;
+        }
+        // corosync leaves after `fail_recv_const` rotations, however little time they took.
+        let about_to_leave = rotations >= config.fail_recv_const / 4 * 3;
+        if lasted < STALL_AFTER && !about_to_leave {
+            return None;
+        }
+        if self.unpaced.is_none() {
+            self.unpaced = Some(lasted / u64::from(rotations - 1));
+        }
+
+        if lasted < CONFIRM_AFTER.min(config.fail_recv_time / 2) && !about_to_leave {
+            return None;
+        }
+        let was_reported = self.confirmed.is_some();
+        self.confirmed = Some(member);
+        if was_reported {
+            return None;
+        }
+        Some(Suspicion::Stalled(member))
+    }
+
+    /// Decides whether this node must leave because no member receives its frame.
+    ///
+    /// A member that keeps missing a frame eventually leaves the ring. If this node has sent that frame and no other
+    /// member has it, all of them would leave. So this node leaves just before, if the others are a majority.
+    /// `own_part` searches the ring's frames, so it is called only when that time has come.
     #[inline]
-    pub fn is_near_failure(&self) -> bool {
-        self.is_stalled() && self.last_chances > LAST_CHANCES
+    pub fn failure_to_send(&self, own_part: impl FnOnce() -> OwnPart) -> Option<Suspicion> {
+        if !self.is_stalled() || self.last_chances <= LAST_CHANCES {
+            return None;
+        }
+        let own_part = own_part();
+        if own_part.is_only_source && own_part.is_spare {
+            return Some(Suspicion::FailedToSend);
+        }
+        None
     }
 
     /// Whether the lagging member has used up this many sixteenths of both limits, `fail_recv_const` and
     /// `fail_recv_time`. With fast membership, a stall of `Terms::longest_lag` also counts as `fail_recv_const`
     /// rotations.
     fn has_lagged(&self, sixteenths: u64, env: &Env) -> bool {
-        let (lasted, part) = (env.now.since(self.lagging_since), |limit: u64| limit.saturating_mul(sixteenths) / 16);
-        // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.
-        let rotations = self.unpaced.map_or(0, |rotation| lasted.0 / rotation.0.max(1)).max(self.aru_count.into());
+        let part = |limit: u64| limit.saturating_mul(sixteenths) / 16;
+        if env.now.since(self.progress_at).0 <= part(env.config.fail_recv_time.0) {
+            return false;
+        }
+        let lasted = env.now.since(self.lagging_since);
         let is_late = self.is_stalled() && env.terms.is_some_and(|terms| lasted.0 > part(terms.longest_lag().0));
-        (is_late || rotations > part(env.config.fail_recv_const.into()))
-            && env.now.since(self.progress_at).0 > part(env.config.fail_recv_time.0)
+        let mut rotations = u64::from(self.aru_count);
+        // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.
+        if let Some(rotation) = self.unpaced {
+            rotations = rotations.max(lasted.0 / rotation.0.max(1));
+        }
+        is_late || rotations > part(env.config.fail_recv_const.into())
     }
 
     /// The time until the lagging member has used up both limits, if the token keeps its speed.
@@ -182,7 +240,8 @@ impl FailureDetector {
 
     /// The token's aru has advanced, or the ring was installed.
     pub fn on_progress(&mut self, now: Instant) {
-        (self.aru_count, self.progress_at) = (0, now);
+        self.aru_count = 0;
+        self.progress_at = now;
     }
 
     #[inline]
@@ -192,12 +251,22 @@ impl FailureDetector {
 
     /// What keeps the ring from delivering. `forming` is the reason why no ring is installed, if none is.
     pub fn fault(&self, forming: Option<Fault>, has_peers: bool, env: &Env, now: Instant) -> Option<Fault> {
-        let stuck = is_overdue(self.progress_at, &env.config, now);
-        let is_lasting = stuck || self.confirmed.is_some();
-        let lagging = self.lagging.filter(|(_, visit)| is_lasting && !is_overdue(*visit, &env.config, now));
-        let late = (stuck && has_peers).then_some(Fault::TokenLate);
-        let remaining = env.is_all_evensong().then(|| self.time_to_failure(env, now));
-        lagging.map(|(node, _)| Fault::NotReceiving { node, remaining }).or(forming).or(late)
+        let is_stuck = is_overdue(self.progress_at, &env.config, now);
+        if let Some((node, visit)) = self.lagging {
+            let is_lasting = is_stuck || self.confirmed.is_some();
+            let token_rotates = !is_overdue(visit, &env.config, now);
+            if is_lasting && token_rotates {
+                let remaining = if env.is_all_evensong() { Some(self.time_to_failure(env, now)) } else { None };
+                return Some(Fault::NotReceiving { node, remaining });
+            }
+        }
+        if forming.is_some() {
+            return forming;
+        }
+        if is_stuck && has_peers {
+            return Some(Fault::TokenLate);
+        }
+        None
     }
 
     pub fn is_stalled(&self) -> bool {
@@ -215,8 +284,13 @@ impl FailureDetector {
 
     /// Returns a timeout that has expired by `now`.
     pub fn poll(&mut self, now: Instant) -> Option<Suspicion> {
-        let token = self.token.expire(now).then_some(Suspicion::TokenTimeout);
-        token.or_else(|| self.heartbeat.expire(now).then_some(Suspicion::HeartbeatTimeout))
+        if self.token.expire(now) {
+            return Some(Suspicion::TokenTimeout);
+        }
+        if self.heartbeat.expire(now) {
+            return Some(Suspicion::HeartbeatTimeout);
+        }
+        None
     }
 
     /// Asserts the invariants. `circulates` is true if a commit token or regular token is expected.
@@ -225,6 +299,15 @@ impl FailureDetector {
         assert!(self.confirmed.is_none() || self.is_stalled());
         assert!(self.lagging.is_some() || (self.aru_count == 0 && !self.is_stalled()));
     }
+}
+
+/// The member that has kept the token's aru at its value of the previous visit, because it misses the next frame.
+#[inline]
+pub fn lagging_member(token: &Token, previous_aru: Seq) -> Option<NodeId> {
+    if token.aru != previous_aru || token.aru_addr == NodeId(0) {
+        return None;
+    }
+    Some(token.aru_addr)
 }
 
 /// Whether more time has passed since a token visit than an idle ring needs for a rotation.

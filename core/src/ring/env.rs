@@ -88,30 +88,47 @@ impl Env {
         nodes == self.nodes || settings(configured) != settings(self.configured)
     }
 
+    /// A new ring is forming, and its members have not announced these features yet.
+    pub fn forget_announced_features(&mut self) {
+        self.features.adaptive_window = None;
+        self.features.relay = false;
+        self.features.sender_hold = false;
+        self.features.overlap = false;
+    }
+
     /// Adapts the timers to the terms of a leased ring, whose token must return in time to renew the leases. Returns
     /// whether the terms changed.
     pub fn set_terms(&mut self, terms: Option<Terms>) -> bool {
-        let (config, rotations) = (self.configured, ((IDLE_HOPS / self.nodes.max(1)) as u32).max(IDLE_ROTATIONS_MIN));
-        self.config = terms.map_or(config, |terms| TotemConfig {
-            hold: config.hold.min(terms.hold()),
-            token_retransmit: config.token_retransmit.min(Span(terms.hold().0 + terms.ticks(1).0)),
-            heartbeat: None,
-            seqno_unchanged_const: config.seqno_unchanged_const.min(rotations),
-            ..config
-        });
-        std::mem::replace(&mut self.terms, terms) != terms
+        self.config = self.configured;
+        if let Some(terms) = terms {
+            let idle_rotations = ((IDLE_HOPS / self.nodes.max(1)) as u32).max(IDLE_ROTATIONS_MIN);
+            let config = &mut self.config;
+            config.hold = config.hold.min(terms.hold());
+            config.token_retransmit = config.token_retransmit.min(terms.hold() + terms.ticks(1));
+            config.heartbeat = None;
+            config.seqno_unchanged_const = config.seqno_unchanged_const.min(idle_rotations);
+        }
+        let has_changed = self.terms != terms;
+        self.terms = terms;
+        has_changed
     }
 
     /// The configured nodes outside the sorted `members`. `None` if the transport multicasts, or if there is no
     /// nodelist, in which case unknown nodes may exist.
     pub fn absent(&self, members: &[NodeId]) -> Option<Vec<NodeId>> {
-        let listed = self.listed.as_ref().filter(|_| self.data_path != DataPath::Multicast)?;
+        if self.data_path == DataPath::Multicast {
+            return None;
+        }
+        let listed = self.listed.as_ref()?;
         Some(listed.iter().copied().filter(|node| members.binary_search(node).is_err()).collect())
     }
 
     /// The time between the merge-detects of a ring that has this number of `members`.
     pub fn merge_interval(&self, members: usize) -> Span {
-        let absent = self.config.failure.map_or(0, |_| self.nodes.saturating_sub(members) as u64);
+        if self.config.failure.is_none() {
+            return self.config.merge;
+        }
+        let absent = self.nodes.saturating_sub(members) as u64;
         self.config.merge.max(Span(MERGE_PER_NODE.0 * absent))
     }
 
@@ -149,8 +166,12 @@ impl Env {
 
     /// The longest time for which libknet keeps a link down after it has begun to work again; zero without knet.
     pub fn link_up_time(&self) -> Span {
-        let failure = self.config.failure.filter(|_| self.data_path.is_knet());
-        failure.map_or(Span::ZERO, |FailureConfig { link_up: (interval, pongs), .. }| interval * (pongs + 1))
+        match self.config.failure {
+            Some(FailureConfig { link_up: (interval, pongs), .. }) if self.data_path.is_knet() => {
+                interval * (pongs + 1)
+            }
+            _ => Span::ZERO,
+        }
     }
 
     /// Whether all-to-all traffic is avoided. The nodelist must exceed `LARGE_RING`, and the ring must be leased, which
@@ -218,7 +239,9 @@ pub fn log(outputs: &mut Outputs, level: LogLevel, text: String) {
 /// Logs a line, if there is one.
 #[inline]
 pub fn log_any(outputs: &mut Outputs, level: LogLevel, line: Option<String>) {
-    line.into_iter().for_each(|text| log(outputs, level, text));
+    if let Some(text) = line {
+        log(outputs, level, text);
+    }
 }
 
 pub fn send(outputs: &mut Outputs, to: NodeId, frames: impl Into<Run>) {

@@ -22,8 +22,13 @@ impl FrameSize {
     /// The largest frame on a ring with or without corosync nodes. Without them, an ordinary frame fills one datagram.
     /// The copy that recovery sends has a second header and is therefore fragmented, but such copies are rare.
     pub fn on_ring(self, only_evensong: bool) -> u32 {
-        let compact = self.datagram.filter(|_| only_evensong).map(|size| size.saturating_add(MCAST_HEADER as u32));
-        compact.unwrap_or(u32::MAX).min(self.configured).max(1)
+        let mut size = self.configured;
+        if let Some(datagram) = self.datagram {
+            if only_evensong {
+                size = size.min(datagram.saturating_add(MCAST_HEADER as u32));
+            }
+        }
+        size.max(1)
     }
 
     /// Whether frames may consist of many datagrams. That happens only on a ring with corosync nodes.

@@ -26,7 +26,7 @@ use self::cancels::Cancels;
 use self::idleness::Idleness;
 use self::rest::{Cue, Rest};
 use self::senders::Senders;
-use super::congestion::delay_target;
+use super::congestion::{delay_target, Loss, Rotation};
 use super::env::{Env, Outputs, View};
 use super::mutation::Mutation;
 use super::timer::Timer;
@@ -34,18 +34,59 @@ use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::wire::token::Token;
 
-/// The outcome of a visit.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Visit {
-    /// Whether every member knows that all frames have arrived everywhere.
-    pub complete: bool,
-    /// Whether the token may rest here: all members run evensong, none misses a frame or waits for a safe one, and this
-    /// node has emptied its queue without using up its share of the window.
-    pub may_rest: bool,
+/// What an arriving token shows about its last rotation.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival {
+    /// The frames that other members have sent since the last visit.
+    pub new_frames: u32,
+    /// If there are none, the number of consecutive earlier visits without new frames; otherwise 0.
+    pub quiet_visits: u32,
+    /// For how long the token has rested, at any member.
+    pub rested: Span,
+}
+
+/// The facts about a visit that decide whether the token may wait afterwards.
+#[derive(Clone, Copy, Debug)]
+pub struct VisitSummary {
+    /// Whether all members were known to have all frames, even before this visit.
+    pub was_stable: bool,
+    /// Whether the visit has retransmitted a frame, or the token still requests one.
+    pub has_repairs: bool,
+    /// Whether client messages may leave.
+    pub sends_regular: bool,
+    /// Whether no member misses a frame or waits for a safe one.
+    pub is_settled: bool,
+    /// Whether this node has emptied its queue without using up its share of the window.
+    pub has_spare_share: bool,
     /// Whether the token shows queued messages of other members.
     pub others_wait: bool,
     /// The duration of a rotation without load.
     pub rotation: Span,
+}
+
+impl VisitSummary {
+    /// Whether every member knows that all frames have arrived everywhere, which a hold requires.
+    fn is_complete(&self, env: &Env) -> bool {
+        let prevents_hold = self.has_repairs && env.config.cancel_hold_on_retransmit;
+        self.was_stable && !prevents_hold
+    }
+
+    /// Whether the token may rest here. That requires that nothing but the next message needs it.
+    fn allows_rest(&self, token: &Token, env: &Env) -> bool {
+        // corosync does not expect a rest, and a rest would make overlapping senders take turns again.
+        if !env.features.all_evensong || token.overlaps {
+            return false;
+        }
+        self.sends_regular && self.is_settled && self.has_spare_share
+    }
+}
+
+/// What happens to the token after this node has sent with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Afterwards {
+    Forward,
+    /// The token rests if the next message is expected in time.
+    MayRest,
 }
 
 /// Decides when the token stays at this node, and when to ask another node for it.
@@ -54,8 +95,11 @@ pub struct TokenHold {
     /// The token that is held or resting here after its visit.
     held: Option<Token>,
     timer: Timer,
-    /// The latest visit, and the time by which the token must have left after it.
-    visit: Visit,
+    /// Whether the latest visit allows a rest.
+    allows_rest: bool,
+    /// The duration of a rotation without load, as of that visit.
+    base_rotation: Span,
+    /// The time by which the token must have left after that visit.
     leaves_by: Instant,
     /// When the hold after the latest visit began, and how long it has lasted.
     hold: Option<(Instant, Span)>,
@@ -95,16 +139,16 @@ impl TokenHold {
         }
     }
 
-    /// Starts a visit. Returns two numbers. The first counts the frames that other members have sent since the last
-    /// visit. If there are none, the second counts the consecutive earlier visits without new frames; else it is 0.
-    pub fn on_token(&mut self, seq: Seq) -> (u32, u32) {
-        let new = self.idleness.on_token(seq);
-        (new, self.idleness.count().saturating_sub(1))
+    /// Starts a visit.
+    pub fn on_token(&mut self, token: &mut Token) -> Arrival {
+        let new_frames = self.idleness.on_token(token.seq);
+        let quiet_visits = self.idleness.count().saturating_sub(1);
+        Arrival { new_frames, quiet_visits, rested: self.take_rested(token) }
     }
 
     /// For how long the arriving token has rested in its last rotation, at any member. The token of a quiet ring drops
     /// its total, and so becomes shorter.
-    pub fn take_rested(&mut self, token: &mut Token) -> Span {
+    fn take_rested(&mut self, token: &mut Token) -> Span {
         let micros = token.rested.saturating_sub(self.rested);
         if self.idleness.count() > 1 {
             token.rested = 0;
@@ -113,16 +157,41 @@ impl TokenHold {
         Span(u64::from(micros) * 1000)
     }
 
+    /// Describes a rotation that `took` this long, for congestion control. A hold at this node is known exactly, and is
+    /// taken out of the time. Of a hold at another member, only an upper bound is known.
+    pub fn rotation(&self, mut took: Span, rested: Span, loss: Loss, env: &Env) -> Rotation {
+        let mut hold = Span::ZERO;
+        if let Some((_, own_hold)) = self.hold {
+            took = took - own_hold;
+        } else if self.idleness.was_idle() {
+            // The holder's timer may fire a little late.
+            hold = env.config.hold + env.config.hold / 128;
+        }
+        Rotation { took, hold, rested: rested.min(took), loss, ..Rotation::default() }
+    }
+
     /// Records that this node has sent this number of `frames` together, and now has this `token`.
     pub fn on_sent(&mut self, frames: u32, token: &mut Token, env: &Env) {
-        if self.idleness.on_sent(token.seq) {
-            if let Some(again) = self.senders.starts_again(env.me).filter(|_| env.features.sender_hold) {
-                token.holder = if again && token.ring.rep != env.me { env.me } else { NodeId(0) };
+        let has_new_frames = self.idleness.on_sent(token.seq);
+        if has_new_frames {
+            if env.features.sender_hold {
+                self.name_holder(token, env);
             }
             self.senders.on_frames(env.me, token.seq, env.now);
             self.rest.on_cue(Cue::Own, env.now);
         }
         self.burst.on_sent(frames);
+    }
+
+    /// If this node's frames end an idle period, chooses the next holder: this node if it has ended the previous period
+    /// too, and otherwise the representative, which the token names as node 0.
+    fn name_holder(&self, token: &mut Token, env: &Env) {
+        let Some(starts_again) = self.senders.starts_again(env.me) else { return };
+        if starts_again && token.ring.rep != env.me {
+            token.holder = env.me;
+        } else {
+            token.holder = NodeId(0);
+        }
     }
 
     /// Records the frames of another member up to `seq`. Returns whether they show that the token may be resting there.
@@ -136,61 +205,83 @@ impl TokenHold {
     }
 
     /// Ends a visit. Returns the token unless it stays here.
-    pub fn keep(&mut self, token: Token, visit: Visit, view: View<'_>, env: &Env) -> Option<Token> {
-        self.named_holder = Some(token.holder).filter(|node| env.features.sender_hold && view.members.contains(node));
+    pub fn keep(&mut self, token: Token, visit: VisitSummary, view: View<'_>, env: &Env) -> Option<Token> {
+        self.named_holder = None;
+        if env.features.sender_hold && view.members.contains(&token.holder) {
+            self.named_holder = Some(token.holder);
+        }
         let holder = self.holder(view.ring);
         let is_holder = holder == env.me;
-        let others_sent = self.idleness.others_sent();
+
         self.cancels.on_visit();
-        if others_sent && self.senders.last() != Some(env.me) {
+        if self.idleness.others_sent() && self.senders.last() != Some(env.me) {
             self.rest.on_cue(Cue::Other, env.now);
         }
-        self.idleness.on_visit(is_holder, view.operational && visit.complete, env);
+        let is_complete = view.operational && visit.is_complete(env);
+        self.idleness.on_visit(is_holder, is_complete, env);
         if self.is_idle() {
             self.senders.on_idle(holder);
         }
 
-        let is_alone = env.features.sender_hold && !others_sent && !visit.others_wait && !self.cancels.is_wanted();
-        let hop = visit.rotation / view.members.len() as u64;
-        self.rest_limit = if is_alone { longest_rest(visit.rotation, env) } else { hop };
-        let hold = env.terms.map_or(env.config.hold, |terms| terms.hold_beside(visit.rotation).min(env.config.hold));
-        (self.visit, self.leaves_by) = (visit, env.now.after(hold));
-        self.hold = (self.is_idle() && is_holder && !self.circulates(env)).then_some((env.now, Span::ZERO));
-        if self.hold.is_some() {
-            return self.wait_until(token, Some(self.leaves_by), env);
+        self.allows_rest = visit.allows_rest(&token, env);
+        self.base_rotation = visit.rotation;
+        self.rest_limit = self.rest_limit_after(&visit, view, env);
+        self.leaves_by = env.now.after(longest_hold(visit.rotation, env));
+
+        if self.is_idle() && is_holder && !self.circulates(env) {
+            self.hold = Some((env.now, Span::ZERO));
+            self.wait_until(token, self.leaves_by);
+            return None;
         }
-        self.keep_resting(token, true, env)
+        self.hold = None;
+        self.keep_resting(token, Afterwards::MayRest, env)
+    }
+
+    /// The token may rest for longer than one hop only at a node that sends alone.
+    fn rest_limit_after(&self, visit: &VisitSummary, view: View<'_>, env: &Env) -> Span {
+        let others_need_token = self.idleness.others_sent() || visit.others_wait || self.cancels.is_wanted();
+        if env.features.sender_hold && !others_need_token {
+            longest_rest(visit.rotation, env)
+        } else {
+            visit.rotation / view.members.len() as u64
+        }
     }
 
     /// Whether the token of an idle ring keeps circulating for another member. It does so no longer than corosync's.
     fn circulates(&self, env: &Env) -> bool {
         let rotations = env.config.seqno_unchanged_const;
-        self.idleness.count() <= rotations && self.senders.expect_handover(self.visit.rotation * rotations.into())
+        self.idleness.count() <= rotations && self.senders.expect_handover(self.base_rotation * rotations.into())
     }
 
-    /// After a visit, or after messages were sent with the waiting token, lets the token rest if it `may_rest` and the
+    /// After a visit, or after messages were sent with the waiting token, lets the token rest if it may, and if the
     /// next message is expected in time. Returns the token unless it stays.
-    pub fn keep_resting(&mut self, token: Token, may_rest: bool, env: &Env) -> Option<Token> {
-        // The other members' timers allow for one hold in a rotation, so a hold and a rest together take no longer.
-        let limit = self.rest_limit.min(self.leaves_by.since(env.now));
-        let until = (may_rest && self.visit.may_rest).then(|| self.rest.wait(limit, self.visit.rotation, env.now));
-        self.wait_until(token, until.flatten(), env)
+    pub fn keep_resting(&mut self, mut token: Token, afterwards: Afterwards, env: &Env) -> Option<Token> {
+        if afterwards == Afterwards::MayRest && self.allows_rest {
+            // The other members' timers allow for one hold in a rotation, so a hold and a rest together take no longer.
+            let limit = self.rest_limit.min(self.leaves_by.since(env.now));
+            if let Some(until) = self.rest.wait(limit, self.base_rotation, env.now) {
+                self.wait_until(token, until);
+                return None;
+            }
+        }
+        self.on_forward(&mut token, env);
+        Some(token)
     }
 
-    fn wait_until(&mut self, mut token: Token, until: Option<Instant>, env: &Env) -> Option<Token> {
-        let Some(until) = until else {
-            let rested = self.rest.end(env.now);
-            if env.features.sender_hold {
-                token.rested = token.rested.wrapping_add((rested.0 / 1000) as u32);
-            }
-            self.idleness.on_forward(&token);
-            self.cancels.on_forward();
-            self.senders.on_forward();
-            return Some(token);
-        };
+    fn wait_until(&mut self, token: Token, until: Instant) {
         self.timer.set(until);
         self.held = Some(token);
-        None
+    }
+
+    /// The token leaves this node, and tells the others for how long it has rested here.
+    fn on_forward(&mut self, token: &mut Token, env: &Env) {
+        let rested = self.rest.end(env.now);
+        if env.features.sender_hold {
+            token.rested = token.rested.wrapping_add((rested.0 / 1000) as u32);
+        }
+        self.idleness.on_forward(token);
+        self.cancels.on_forward();
+        self.senders.on_forward();
     }
 
     /// Takes the waiting token, to send with it. [`TokenHold::keep_resting`] must follow.
@@ -218,12 +309,15 @@ impl TokenHold {
         if self.held.is_none() {
             return false;
         }
-        let latest = self.rest.latest_end().filter(|end| now < *end && has_room());
-        match latest {
-            Some(latest) => self.timer.set(self.burst.send_at(now).min(latest)),
-            None => _ = self.idleness.end(),
+        if let Some(latest) = self.rest.latest_end() {
+            if now < latest && has_room() {
+                let send_at = self.burst.send_at(now);
+                self.timer.set(send_at.min(latest));
+                return false;
+            }
         }
-        latest.is_none()
+        self.idleness.end();
+        true
     }
 
     /// The member that holds the token of the idle ring.
@@ -239,16 +333,6 @@ impl TokenHold {
 
     pub fn is_idle(&self) -> bool {
         self.idleness.is_idle()
-    }
-
-    /// For how long this node has held the token in the last rotation, and for how long another member may have.
-    pub fn last_hold(&self, env: &Env) -> (Span, Span) {
-        match self.hold {
-            Some((_, lasted)) => (lasted, Span::ZERO),
-            // The holder's timer may fire a little late.
-            None if self.idleness.was_idle() => (Span::ZERO, env.config.hold + env.config.hold / 128),
-            None => (Span::ZERO, Span::ZERO),
-        }
     }
 
     pub fn next_timer(&self) -> Timer {
@@ -271,8 +355,11 @@ impl TokenHold {
     /// late token may therefore be a held one.
     #[inline]
     pub fn may_be_held(&self, token_late: bool, env: &Env) -> bool {
-        let is_due = self.idleness.may_be_idle(env) || token_late && !env.features.all_evensong;
-        self.held.is_none() && !self.cancels.has_requested() && is_due
+        if self.held.is_some() || self.cancels.has_requested() {
+            return false;
+        }
+        let corosync_may_hold = token_late && !env.features.all_evensong;
+        corosync_may_hold || self.idleness.may_be_idle(env)
     }
 
     pub fn cancel_hold(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
@@ -283,8 +370,14 @@ impl TokenHold {
     /// The member at which the token may rest for more than a hop, unless this node has already asked it.
     #[inline]
     pub fn unasked_sender(&self, env: &Env) -> Option<NodeId> {
-        let may_rest = env.features.all_evensong && self.held.is_none();
-        self.senders.lone().filter(|node| may_rest && *node != env.me && !self.cancels.has_asked(*node))
+        if !env.features.all_evensong || self.held.is_some() {
+            return None;
+        }
+        let sender = self.senders.lone()?;
+        if sender == env.me || self.cancels.has_asked(sender) {
+            return None;
+        }
+        Some(sender)
     }
 
     /// Ends a rest of the token at `sender`.
@@ -295,7 +388,9 @@ impl TokenHold {
     /// Repeats the hold cancel after the token was retransmitted, since its holder may have missed the cancel.
     /// `queued` is true if messages are waiting.
     pub fn repeat_cancel(&mut self, queued: bool, ring: RingId, env: &Env, outputs: &mut Outputs) {
-        self.cancels.repeat(queued && self.may_be_held(true, env), self.holder(ring), ring, env, outputs);
+        let token_late = true;
+        let is_needed = queued && self.may_be_held(token_late, env);
+        self.cancels.repeat(is_needed, self.holder(ring), ring, env, outputs);
     }
 
     /// Handles another member's hold cancel. Returns whether to reset the backoff of token retransmissions. That is so
@@ -306,13 +401,28 @@ impl TokenHold {
             self.idleness.restart_count();
         }
         let must_pass_on = self.cancels.on_cancel(is_holder, env);
-        self.idleness.end() || must_pass_on
+        let was_idle = self.idleness.end();
+        was_idle || must_pass_on
     }
 }
 
 /// The limit of a rest at the only sender, on a ring whose `rotation` takes this long without load.
-pub fn longest_rest(rotation: Span, env: &Env) -> Span {
-    delay_target(rotation, false).min(env.config.hold)
+fn longest_rest(rotation: Span, env: &Env) -> Span {
+    delay_target(rotation).min(env.config.hold)
+}
+
+/// The limit of a hold on such a ring.
+fn longest_hold(rotation: Span, env: &Env) -> Span {
+    match env.terms {
+        Some(terms) => terms.hold_beside(rotation).min(env.config.hold),
+        None => env.config.hold,
+    }
+}
+
+/// When a token that may now be resting at another member of such a ring is back here at the latest.
+#[inline]
+pub fn latest_return(rotation: Span, env: &Env) -> Instant {
+    env.now + longest_rest(rotation, env) + rotation
 }
 
 #[cfg(test)]

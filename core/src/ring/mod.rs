@@ -1,9 +1,10 @@
 //! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers
 //! and rules of corosync 3.1. `docs/reference/TOTEM-DIFFERENCES.md` lists the differences from both.
 //!
-//! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. A *visit* is one stay
-//! of the token at a node. `hold` explains when the token is held or resting, `deferral` when it is throttled, and
-//! `send_policy` explains light and heavy senders.
+//! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. This file routes frames,
+//! timers and messages, and `visit` routes the regular token. A *visit* is one stay of the token at a node. `hold`
+//! explains when the token is held or resting, `deferral` when it is throttled, and `send_policy` explains light and
+//! heavy senders.
 //!
 //! Messages are opaque: values of type `M` on a ring of one, where they never leave the node, and bytes otherwise.
 
@@ -27,18 +28,19 @@ mod send_policy;
 mod terms;
 mod timer;
 mod token_sender;
+mod visit;
 
 use std::ops::Range;
 
 use bytes::Bytes;
+use evensong_proto::cursor::{DecodeError, Order};
 use evensong_proto::ids::{NodeId, RingId};
 
-use self::congestion::{Rotation, Sent};
 use self::deferral::Deferral;
 pub use self::detector::is_overdue;
-use self::detector::{FailureDetector, Suspicion};
+use self::detector::FailureDetector;
 use self::env::{log_any, Call, Env, Outputs};
-use self::hold::{TokenHold, Visit};
+use self::hold::{Afterwards, TokenHold};
 pub use self::membership::SyncWait;
 use self::membership::{Membership, Transition};
 use self::mutation::Mutation;
@@ -79,8 +81,18 @@ pub struct Ring<M> {
     hold: TokenHold,
     sender: TokenSender,
     retransmit_log: RetransmitLog,
+    /// Whether some member may lack a message that was queued at the last [`Ring::await_confirmation`].
     awaits_confirmation: bool,
     bad_frames: u64,
+}
+
+/// A frame that cannot be decoded.
+struct Malformed;
+
+impl From<DecodeError> for Malformed {
+    fn from(_: DecodeError) -> Malformed {
+        Malformed
+    }
 }
 
 /// Life cycle and configuration.
@@ -139,37 +151,52 @@ impl<M> Ring<M> {
         self.detector.reconfigure(&self.env);
         self.hold.reconfigure(&self.env);
         self.policy.frame_size.configured = config.frame_size;
-        self.configure(true);
+        self.apply_frame_size();
     }
 
     /// Sets the largest frame that the transport sends in one datagram.
     pub fn set_datagram_payload(&mut self, bytes: u32) {
         self.policy.frame_size.datagram = Some(bytes);
-        self.configure(true);
+        self.apply_frame_size();
     }
 
     /// Sets the socket buffer sizes that the kernel granted, in bytes. Other nodes learn of them with the next ring.
     pub fn set_socket_buffers(&mut self, receive: u32, send: u32) {
         self.policy.socket_buffers = (receive, send);
-        self.configure(false);
+        self.apply_bounds();
     }
 
     /// Applies the negotiated features.
     pub fn set_features(&mut self, features: RingFeatures) {
-        let changed = std::mem::replace(&mut self.env.features, features).all_evensong != features.all_evensong;
-        let resize = changed && self.policy.frame_size.datagram.is_some();
-        self.configure(resize);
+        let had_all_evensong = self.env.features.all_evensong;
+        self.env.features = features;
+        // Over a transport that fragments frames, their size depends on whether corosync is among the members.
+        let changes_frame_size = had_all_evensong != features.all_evensong && self.policy.frame_size.datagram.is_some();
+        if changes_frame_size {
+            self.apply_frame_size();
+        } else {
+            self.apply_bounds();
+        }
         self.outbox.set_fills(features.all_evensong);
     }
 
-    fn configure(&mut self, resize_frames: bool) {
+    /// Derives the limits of flow control again, and sizes the queues by them.
+    fn apply_bounds(&mut self) {
         self.policy.configure(&self.env);
-        if resize_frames {
-            self.outbox.set_limit(self.policy.payload_limit());
-        }
+        self.size_queues();
+    }
+
+    /// Like [`Ring::apply_bounds`], after a change that also affects the size of new frames.
+    fn apply_frame_size(&mut self) {
+        self.policy.configure(&self.env);
+        self.outbox.set_limit(self.policy.payload_limit());
+        self.size_queues();
+    }
+
+    fn size_queues(&mut self) {
         self.ordering.forwarder.limit = self.outbox.full_frame();
-        let queue = &mut self.outbox.regular;
-        queue.set_target(self.policy.queued_share(queue.limit(), &self.env));
+        let target = self.policy.queued_share(self.outbox.regular.limit(), &self.env);
+        self.outbox.regular.set_target(target);
     }
 
     /// Rewrites the queued messages for new members that cannot read their format. That includes a partly sent message
@@ -181,9 +208,11 @@ impl<M> Ring<M> {
     /// Service synchronization has ended. The sending of client messages resumes, unless a newer ring has been
     /// installed.
     pub fn sync_done(&mut self) {
-        self.outbox.syncing = self.ordering.is_installing();
         self.ordering.reassembler.end_sync();
-        if !self.outbox.syncing {
+        if self.ordering.is_installing() {
+            self.outbox.start_sync();
+        } else {
+            self.outbox.end_sync();
             self.membership.on_synchronized(&self.env);
         }
     }
@@ -198,7 +227,9 @@ impl<M> Ring<M> {
     #[cfg(feature = "simulated")]
     pub fn emulate_corosync(&mut self) {
         self.policy.selector = |_, _| Box::new(congestion::fixed::FixedWindow);
-        Mutation::NOT_IN_COROSYNC.into_iter().for_each(|rule| self.env.rules.switch_off(rule));
+        for rule in Mutation::NOT_IN_COROSYNC {
+            self.env.rules.switch_off(rule);
+        }
     }
 
     /// Makes the model of corosync retransmit a lost token as late as corosync does.
@@ -227,91 +258,118 @@ impl<M> Ring<M> {
         self.detector.on_input(&self.env);
         let mut at = 0;
         while at < run.len() {
+            // Most frames of a flood take the fast path, which stores many at once.
             if let Some(taken) = self.ordering.receive_run(run, at, self.membership.view(), &self.env, outputs) {
                 self.detector.on_heartbeat(&self.env);
-                self.on_frames(self.ordering.last_sender(), self.ordering.high(), outputs);
+                self.on_newest_frame(self.ordering.last_sender(), self.ordering.high(), outputs);
                 at += taken;
-            } else {
-                self.bad_frames += u64::from(self.on_frame(run.bytes().slice_ref(run.frame(at)), outputs).is_none());
-                at += 1;
+                continue;
             }
+            let frame = run.bytes().slice_ref(run.frame(at));
+            if self.on_frame(frame, outputs).is_err() {
+                self.bad_frames += 1;
+            }
+            at += 1;
         }
     }
 
-    /// Handles one received frame. Returns `None` if the frame is malformed, except for a join, a merge-detect or a
-    /// status, which the membership code decodes.
-    fn on_frame(&mut self, bytes: Bytes, outputs: &mut Outputs) -> Option<()> {
-        let header @ FrameHeader { order, .. } = FrameHeader::decode(&bytes).ok()?;
+    /// Passes one received frame to the part that owns it. Membership decodes joins, merge-detects and statuses, and
+    /// counts the malformed ones itself.
+    fn on_frame(&mut self, bytes: Bytes, outputs: &mut Outputs) -> Result<(), Malformed> {
+        let header = FrameHeader::decode(&bytes)?;
+        let order = header.order;
         match header.kind {
             FrameType::Mcast => self.on_mcast(bytes, header, outputs)?,
-            FrameType::Token => self.on_token(Token::decode(&bytes, order).ok()?, outputs),
-            FrameType::Join => self.with_membership(outputs, |it, call| it.on_join(&bytes, order, call)),
-            FrameType::MergeDetect => self.with_membership(outputs, |it, call| it.on_merge_detect(&bytes, order, call)),
+            FrameType::Token => {
+                let token = Token::decode(&bytes, order)?;
+                self.on_token(token, outputs);
+            }
+            FrameType::Join => {
+                self.with_membership(outputs, |membership, call| membership.on_join(&bytes, order, call));
+            }
+            FrameType::MergeDetect => {
+                self.with_membership(outputs, |membership, call| membership.on_merge_detect(&bytes, order, call));
+            }
             FrameType::CommitToken => {
-                let token = CommitToken::decode(&bytes, order).ok()?;
-                self.with_membership(outputs, |it, call| it.on_commit_token(token, call));
+                let token = CommitToken::decode(&bytes, order)?;
+                self.with_membership(outputs, |membership, call| membership.on_commit_token(token, call));
             }
-            FrameType::HoldCancel if bundle::is_bundle(&bytes) => {
-                bundle::decode(&bytes, order)?.into_iter().try_for_each(|frame| self.on_frame(frame, outputs))?
-            }
-            FrameType::HoldCancel if is_status(&bytes) => {
-                self.with_membership(outputs, |it, call| it.on_status(&bytes, call))
-            }
-            FrameType::HoldCancel => {
-                let (ring, view) = (frame::decode_hold_cancel(&bytes, order).ok()?, self.membership.view());
-                if ring == view.ring && view.operational {
-                    self.on_hold_cancel(ring, outputs);
-                }
-            }
+            FrameType::HoldCancel => self.on_cancel_or_extension(&bytes, order, outputs)?,
         }
-        Some(())
+        Ok(())
     }
 
-    fn on_mcast(&mut self, frame: Bytes, header: FrameHeader, outputs: &mut Outputs) -> Option<()> {
-        let mcast = Mcast::decode(&frame, header.order).ok()?;
-        check_mcast(&frame).ok()?;
+    /// Evensong's own frames, bundles and statuses, have the type of a hold cancel, so that corosync ignores them.
+    fn on_cancel_or_extension(&mut self, bytes: &Bytes, order: Order, outputs: &mut Outputs) -> Result<(), Malformed> {
+        if bundle::is_bundle(bytes) {
+            for frame in bundle::decode(bytes, order).ok_or(Malformed)? {
+                self.on_frame(frame, outputs)?;
+            }
+        } else if is_status(bytes) {
+            self.with_membership(outputs, |membership, call| membership.on_status(bytes, call));
+        } else {
+            let ring = frame::decode_hold_cancel(bytes, order)?;
+            self.on_hold_cancel(ring, outputs);
+        }
+        Ok(())
+    }
+
+    fn on_mcast(&mut self, frame: Bytes, header: FrameHeader, outputs: &mut Outputs) -> Result<(), Malformed> {
+        let mcast = Mcast::decode(&frame, header.order)?;
+        check_mcast(&frame)?;
         self.detector.on_heartbeat(&self.env);
+
+        // This node's own frame arrives only as a retransmission by another member, so some member had lost it. A frame
+        // from node id 0 is treated in the same way.
         let view = self.membership.view();
         if mcast.from == self.env.me || mcast.from == NodeId(0) {
-            // This node's own frame: another member has retransmitted it, so some member had lost it. A frame from node
-            // id 0 is treated in the same way.
             if mcast.ring == view.ring {
                 self.policy.on_lost(mcast.seq);
                 self.ordering.on_repaired(mcast.seq);
             }
-        } else if ![ORDINARY, RECOVERY, RELAYED].contains(&header.encapsulated) {
-            return None;
-        } else if !self.membership.accepts_frames(mcast.ring, &self.env) {
-            self.with_membership(outputs, |it, call| it.on_foreign_frame(mcast.from, mcast.ring, call));
-        } else if view.members.contains(&mcast.from) {
-            self.ordering.receive(mcast, frame, view, &self.env, outputs);
-            if self.ordering.high() == mcast.seq && self.is_operational() {
-                self.on_frames(mcast.from, mcast.seq, outputs);
-            }
+            return Ok(());
         }
-        Some(())
+        if ![ORDINARY, RECOVERY, RELAYED].contains(&header.encapsulated) {
+            return Err(Malformed);
+        }
+        if !self.membership.accepts_frames(mcast.ring, &self.env) {
+            self.with_membership(outputs, |membership, call| membership.on_foreign_frame(mcast.from, mcast.ring, call));
+            return Ok(());
+        }
+        if !view.members.contains(&mcast.from) {
+            return Ok(());
+        }
+
+        self.ordering.receive(mcast, frame, view, &self.env, outputs);
+        if self.ordering.high() == mcast.seq && self.is_operational() {
+            self.on_newest_frame(mcast.from, mcast.seq, outputs);
+        }
+        Ok(())
     }
 
     /// Another member has sent frames up to `seq`. If the token may be resting there, it is not late yet. This node
     /// needs it for its own messages, and to request a frame that it misses.
     #[inline]
-    fn on_frames(&mut self, sender: NodeId, seq: Seq, outputs: &mut Outputs) {
-        if !self.hold.on_frames(sender, seq, self.env.now) {
+    fn on_newest_frame(&mut self, sender: NodeId, seq: Seq, outputs: &mut Outputs) {
+        let may_rest_there = self.hold.on_frames(sender, seq, self.env.now);
+        if !may_rest_there {
             return;
         }
+        let mut needs_token = self.outbox.has_sendable();
         if self.env.features.sender_hold {
-            let rotation = self.policy.base_rotation();
-            self.sender.postpone(self.env.now + hold::longest_rest(rotation, &self.env) + rotation);
+            self.sender.postpone(hold::latest_return(self.policy.base_rotation(), &self.env));
+            needs_token |= self.ordering.has_new_gap();
         }
-        if self.outbox.has_sendable() || self.env.features.sender_hold && self.ordering.has_new_gap() {
+        if needs_token {
             self.end_rest_elsewhere(outputs);
         }
     }
 
     /// When [`Ring::tick`] is due.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let token = self.detector.next_timer().min(self.sender.next_timer()).min(self.hold.next_timer());
-        token.min(self.deferral.next_timer()).min(self.membership.next_timer()).deadline()
+        let token = self.detector.next_timer().min(self.sender.next_timer());
+        let waiting_token = self.hold.next_timer().min(self.deferral.next_timer());
+        token.min(waiting_token).min(self.membership.next_timer()).deadline()
     }
 
     /// Handles the expired timers, earliest first.
@@ -319,23 +377,38 @@ impl<M> Ring<M> {
         self.env.now = now;
         self.detector.on_input(&self.env);
         log_any(outputs, LogLevel::Warning, self.detector.take_warning(&self.env));
-        while let Some(due) = self.next_deadline().filter(|due| *due <= now) {
-            if let Some(suspicion) = self.detector.poll(due) {
-                self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call));
-            } else if self.sender.expire(due) {
-                let (activity, pace) =
-                    (self.activity(), |successor, since| self.membership.pace(successor, since, now));
-                if self.sender.on_timer(pace, activity, &self.env, outputs) && self.is_operational() {
-                    let ring = self.membership.view().ring;
-                    self.hold.repeat_cancel(self.outbox.has_sendable(), ring, &self.env, outputs);
-                }
-            } else if self.hold.poll(due) {
-                self.send_with_held_token(!self.outbox.regular.is_empty(), outputs);
-            } else if let Some(token) = self.deferral.poll(due) {
-                self.on_token(token, outputs);
-            } else {
-                self.with_membership(outputs, |it, call| it.on_timer(due, call));
+        while let Some(due) = self.next_deadline() {
+            if due > now {
+                break;
             }
+            self.on_timer(due, outputs);
+        }
+    }
+
+    /// Finds the part whose timer expires at `due`, and acts on that timer.
+    fn on_timer(&mut self, due: Instant, outputs: &mut Outputs) {
+        if let Some(suspicion) = self.detector.poll(due) {
+            self.with_membership(outputs, |membership, call| membership.on_suspicion(suspicion, call));
+        } else if self.sender.expire(due) {
+            self.retransmit_token(outputs);
+        } else if self.hold.poll(due) {
+            // With an empty queue, the expected message has not come, and the wait for it is over.
+            let afterwards = if self.outbox.regular.is_empty() { Afterwards::Forward } else { Afterwards::MayRest };
+            self.continue_visit(afterwards, outputs);
+        } else if let Some(token) = self.deferral.poll(due) {
+            self.on_token(token, outputs);
+        } else {
+            self.with_membership(outputs, |membership, call| membership.on_timer(due, call));
+        }
+    }
+
+    fn retransmit_token(&mut self, outputs: &mut Outputs) {
+        let activity = self.activity();
+        let pace = |successor, since| self.membership.pace(successor, since, self.env.now);
+        let has_retransmitted = self.sender.on_timer(pace, activity, &self.env, outputs);
+        if has_retransmitted && self.is_operational() {
+            let ring = self.membership.view().ring;
+            self.hold.repeat_cancel(self.outbox.has_sendable(), ring, &self.env, outputs);
         }
     }
 
@@ -352,7 +425,7 @@ impl<M> Ring<M> {
             high: self.ordering.newest(),
             stalled: self.detector.stalled_member(),
             resumed: self.detector.has_resumed(self.env.now),
-            syncing: self.outbox.syncing,
+            syncing: self.outbox.is_syncing(),
             installing: self.ordering.is_installing(),
             full_frame: self.outbox.full_frame(),
         };
@@ -362,8 +435,9 @@ impl<M> Ring<M> {
     }
 
     fn follow(&mut self, transition: Transition, outputs: &mut Outputs) {
-        if self.env.set_terms(self.membership.terms()) {
-            self.configure(false);
+        let has_new_terms = self.env.set_terms(self.membership.terms());
+        if has_new_terms {
+            self.apply_bounds();
         }
         match transition {
             Transition::Gather => self.stop_token(),
@@ -379,12 +453,13 @@ impl<M> Ring<M> {
             Transition::CreateToken => {
                 let token = self.ordering.create_token(self.membership.view().ring, &self.env);
                 self.detector.await_token(&self.env);
-                self.end_visit(Some(token), outputs);
+                self.forward_token(&token, outputs);
             }
             Transition::Singleton(changes) => {
                 self.prepare_ring(1);
                 self.ordering.install(*changes, &self.env);
-                (self.outbox.syncing, self.outbox.draining) = (true, true);
+                self.outbox.start_sync();
+                self.outbox.start_draining();
             }
         }
     }
@@ -399,17 +474,10 @@ impl<M> Ring<M> {
 
     fn prepare_ring(&mut self, members: usize) {
         self.stop_token();
-        // The new members have not announced these features yet.
-        self.env.features = RingFeatures {
-            adaptive_window: None,
-            relay: false,
-            sender_hold: false,
-            overlap: false,
-            ..self.env.features
-        };
-        self.sender.reset(members == 1, &self.env);
+        self.env.forget_announced_features();
+        self.sender.reset(members, &self.env);
         self.policy.reset(members, &self.env);
-        self.configure(false);
+        self.apply_bounds();
     }
 
     fn forward_commit_token(&mut self, token: CommitToken, outputs: &mut Outputs) {
@@ -418,191 +486,29 @@ impl<M> Ring<M> {
     }
 }
 
-/// The regular token, messages and queries.
+/// Getting the token for queued messages.
 impl<M> Ring<M> {
-    fn on_token(&mut self, token: Token, outputs: &mut Outputs) {
-        let view = self.membership.view();
-        if !self.membership.expects_token(token.ring) {
-            return;
-        }
-        if self.obeys(Mutation::TokenCopies) && self.sender.is_duplicate(token.token_seq) {
-            return self.hold.on_duplicate(token.seq, &self.env);
-        }
-        if !self.ordering.is_valid(&token, view.members) {
-            self.bad_frames += 1;
-            return;
-        }
-        let may_throttle = view.operational && self.takes_messages();
-        match self.deferral.admit(token, may_throttle, view.members.len(), &self.env) {
-            Some(token) => self.visit(token, outputs),
-            None => self.sender.stop(),
-        }
-    }
-
-    /// Tells each part about the rotation that has just ended.
-    fn observe_rotation(&mut self, token: &mut Token, outputs: &mut Outputs) {
-        let env = &self.env;
-        log_any(outputs, LogLevel::Notice, self.retransmit_log.line(&token.rtr, env.now));
-        let (new, quiet) = self.hold.on_token(token.seq);
-        let rested = self.hold.take_rested(token);
-        let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), rested, env.now);
-        if self.sender.is_limited() {
-            self.membership.slow_down(env.now);
-        }
-        log_any(outputs, LogLevel::Warning, took.and_then(|took| notices::late_token(took, &env.config)));
-        self.membership.set_idle(new == 0 || token.relay, env);
-        self.policy.correct(token, new, quiet);
-        self.ordering.correct_flag(token, quiet);
-
-        let overtakes = self.policy.may_have_overtaken(token, env);
-        let loss = self.ordering.count_missing(token.seq, took, overtakes, env);
-        let (own_hold, hold) = self.hold.last_hold(env);
-        let took = took.map(|took| took - own_hold);
-        let rotation = took.map(|took| Rotation { took, hold, rested: rested.min(took), loss, ..Rotation::default() });
-        self.policy.on_requests(token, self.ordering.stable());
-        let received = |frames| self.ordering.received(frames);
-        if let Some((took, lossless)) = took.zip(self.policy.on_rotation(token, rotation, received, env)) {
-            self.sender.on_loaded_rotation(took, lossless && !self.hold.is_idle());
-        }
-        self.policy.exchange_feedback(token, self.ordering.missing(overtakes), self.membership.view(), env);
-        if let Some((_, payload)) = self.policy.budget(env) {
-            self.outbox.regular.resize(payload);
-        }
-    }
-
-    /// A token visit: retransmits, sends new frames, updates the token, and forwards or holds it.
-    fn visit(&mut self, mut token: Token, outputs: &mut Outputs) {
-        self.observe_rotation(&mut token, outputs);
-        let (env, view) = (&self.env, self.membership.view());
-        self.outbox.flush(2 * self.policy.share(env) as usize);
-        let stable = self.ordering.stable();
-        let last_aru = self.ordering.on_aru(token.aru, env);
-        self.awaits_confirmation = !self.is_confirmed();
-        let backlog = self.ordering.backlog(&self.outbox);
-        let frames = self.policy.allowance(&token, backlog, view, env);
-        // If client messages are waiting, retransmissions leave half of a byte budget to them.
-        let budget = self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
-        let limit = Sent { frames, bytes: if self.outbox.regular.is_empty() { budget } else { budget / 2 } };
-        let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
-        // Relayed frames of earlier visits must stay ahead of the token. If it passed them again, they would seem lost.
-        let first_new = self.mark_for_overlap(&token, outputs);
-        self.send_new(&mut token, frames, resent, outputs);
-        let new_outputs = self.mark_for_overlap(&token, outputs) - first_new;
-
-        let (env, sent, queue) = (&self.env, self.policy.sent().frames, &mut self.outbox.regular);
-        queue.set_target(self.policy.end_visit(&mut token, backlog, queue.limit(), env));
-        self.hold.on_sent(sent, &mut token, env);
-        self.ordering.update_aru(&mut token, env);
-        let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
-        let suspicion = self.detector.on_visit(lagging, env);
-        // A member that keeps missing a frame eventually leaves the ring. If this node sent that frame and no other
-        // member has it, all of them would leave. So this node leaves just before, if the others are a majority.
-        let may_leave = self.detector.is_near_failure() && self.membership.is_spare(env.me);
-        match suspicion.or((may_leave && self.ordering.is_only_source(env.me)).then_some(Suspicion::FailedToSend)) {
-            Some(Suspicion::Stalled(member)) => {
-                let evidence = self.ordering.evidence(token.aru.next(), member, env.me);
-                log_any(outputs, LogLevel::Warning, evidence.diagnosis(self.outbox.full_frame(), env.data_path));
-            }
-            Some(suspicion) => return self.with_membership(outputs, |it, call| it.on_suspicion(suspicion, call)),
-            None => {}
-        }
-        let progress = self.detector.progress_at() == env.now;
-        self.membership.on_visit(&mut token, self.ordering.reach(), progress, sent, env, outputs);
-        token.token_seq = token.token_seq.next();
-        if self.ordering.end_visit(&mut token, env) {
-            self.ordering.install(self.membership.finish_recovery(env, outputs), env);
-            self.outbox.syncing = true;
-            self.detector.on_progress(env.now);
-            self.hold.on_install();
-        }
-
-        let repairs = env.config.cancel_hold_on_retransmit && (resent.frames > 0 || !token.rtr.is_empty());
-        // A resting token would make overlapping senders take turns again.
-        let may_rest =
-            env.features.all_evensong && !token.overlaps && self.sends_regular() && self.ordering.is_settled(&token);
-        let visit = Visit {
-            complete: token.seq.is_up_to(stable) && !repairs,
-            may_rest: may_rest && self.policy.has_spare_share(&self.outbox, env),
-            others_wait: token.backlog != backlog,
-            rotation: self.policy.base_rotation(),
-        };
-        self.deferral.pace(self.detector.is_stalled(), sent, self.membership.view().members.len(), env);
-        let token = self.hold.keep(token, visit, self.membership.view(), env);
-        let overtakes = token.as_ref().is_some_and(|token| token.overlaps);
-        self.end_visit(token, outputs);
-        if overtakes {
-            outputs.make_contiguous()[first_new..].rotate_left(new_outputs);
-        }
-    }
-
-    /// The position in `outputs` behind all frames so far. While visits overlap, those include the buffered ones.
-    fn mark_for_overlap(&mut self, token: &Token, outputs: &mut Outputs) -> usize {
-        if token.overlaps {
-            self.ordering.forwarder.flush(&self.env, outputs);
-        }
-        outputs.len()
-    }
-
-    /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns how many it sent.
-    fn send_new(&mut self, token: &mut Token, allowed: u32, earlier: Sent, outputs: &mut Outputs) -> u32 {
-        let env = &self.env;
-        let mut limit = self.policy.remaining(allowed, earlier, token.seq.distance_from(self.ordering.stable()), env);
-        if limit.bytes != u64::MAX && self.is_operational() {
-            limit = self.outbox.fit(limit.frames, limit.bytes).map_or(limit, |frames| Sent { frames, bytes: u64::MAX });
-        }
-        let frames = limit.frames.min(self.outbox.backlog() as u32);
-        if self.sends_regular() {
-            self.policy.resume_relaying(token, earlier.frames + frames, env);
-        }
-        let to = self.policy.destination(frames, self.outbox.syncing, self.membership.view(), env);
-        let new = self.ordering.originate(token, limit, to, &mut self.outbox, env, outputs);
-        self.policy.on_sent(token, earlier, new, self.sends_regular(), env);
-        new.frames
-    }
-
-    /// Forwards the token unless it is held.
-    fn end_visit(&mut self, token: Option<Token>, outputs: &mut Outputs) {
-        let members = self.membership.view().members;
-        self.ordering.forwarder.flush(&self.env, outputs);
-        match token {
-            Some(token) => self.sender.forward(&token, members, self.activity(), &self.env, outputs),
-            None => self.sender.stop(),
-        }
-    }
-
-    /// Continues the visit of a held or resting token. Afterwards the token is forwarded, except that it may rest if
-    /// `may_continue` is true.
-    fn send_with_held_token(&mut self, may_continue: bool, outputs: &mut Outputs) {
-        let Some(mut token) = self.hold.take(self.env.now) else { return };
-        self.outbox.flush(usize::MAX);
-        self.policy.expire(self.env.now);
-        let backlog = self.ordering.backlog(&self.outbox);
-        let allowed = self.policy.allowance(&token, backlog, self.membership.view(), &self.env);
-        let sent = self.send_new(&mut token, allowed, self.policy.sent(), outputs);
-        self.hold.on_sent(sent, &mut token, &self.env);
-        if sent > 0 {
-            self.ordering.update_aru(&mut token, &self.env);
-        }
-        let may_rest =
-            may_continue && self.policy.has_spare_share(&self.outbox, &self.env) && !self.ordering.awaits_safe();
-        let token = self.hold.keep_resting(token, may_rest, &self.env);
-        self.end_visit(token, outputs);
-    }
-
+    /// Another member has asked for the token of this `ring`.
     fn on_hold_cancel(&mut self, ring: RingId, outputs: &mut Outputs) {
+        let view = self.membership.view();
+        if ring != view.ring || !view.operational {
+            return;
+        }
         // Do not reset the retransmit backoff for every cancel: two nodes would keep resetting each other's backoff.
-        if self.hold.on_cancel(ring, &self.env) {
+        let resets_backoff = self.hold.on_cancel(ring, &self.env);
+        if resets_backoff {
             self.sender.hasten(self.activity(), &self.env);
         }
-        self.send_with_held_token(false, outputs);
+        self.continue_visit(Afterwards::Forward, outputs);
     }
 
-    /// A message was queued: sends it if the token is held here, or cancels a hold elsewhere.
+    /// A message was queued: sends it if the token waits here, or asks for a token that may be waiting elsewhere.
     #[inline]
     fn request_token(&mut self, now: Instant, outputs: &mut Outputs) {
         self.env.now = now;
-        if self.hold.on_message(|| self.outbox.regular.has_room(), now) {
-            self.send_with_held_token(true, outputs);
+        let sends_now = self.hold.on_message(|| self.outbox.regular.has_room(), now);
+        if sends_now {
+            self.continue_visit(Afterwards::MayRest, outputs);
         } else if self.hold.may_be_held(self.sender.has_retransmitted(), &self.env) && self.has_peers() {
             self.hold.cancel_hold(self.membership.view().ring, &self.env, outputs);
             self.sender.hasten(self.activity(), &self.env);
@@ -614,8 +520,8 @@ impl<M> Ring<M> {
     /// Asks the last sender for the token, unless the token already shows that member this node's backlog.
     #[inline]
     fn end_rest_elsewhere(&mut self, outputs: &mut Outputs) {
-        let sender = self.hold.unasked_sender(&self.env);
-        if let Some(sender) = sender.filter(|_| self.policy.backlog() == 0 && self.sends_regular()) {
+        let Some(sender) = self.hold.unasked_sender(&self.env) else { return };
+        if self.policy.backlog() == 0 && self.sends_regular() {
             self.hold.ask(sender, self.membership.view().ring, &self.env, outputs);
         }
     }
@@ -624,15 +530,19 @@ impl<M> Ring<M> {
         Activity::of(self.hold.is_idle(), self.policy.is_loaded())
     }
 
+    /// Whether client messages may leave: the ring is operational, and its services have synchronized.
     fn sends_regular(&self) -> bool {
-        self.is_operational() && !self.outbox.syncing
+        self.is_operational() && !self.outbox.is_syncing()
     }
 
     /// Whether the ring is operational and has other members.
     fn has_peers(&self) -> bool {
         self.is_operational() && self.members().len() > 1
     }
+}
 
+/// Sending and delivering messages.
+impl<M> Ring<M> {
     /// Requests or cancels a delay of the next token: the last resort against senders that ignore backpressure.
     pub fn throttle_token(&mut self, on: bool, now: Instant) {
         self.deferral.set_throttle(on, now);
@@ -656,7 +566,7 @@ impl<M> Ring<M> {
     /// Sends the concatenation of `parts`.
     pub fn mcast(&mut self, parts: &[&[u8]], safe: bool, now: Instant, outputs: &mut Outputs) {
         self.outbox.regular.push(parts, safe && self.env.honour_safe);
-        if !self.outbox.syncing {
+        if !self.outbox.is_syncing() {
             self.request_token(now, outputs);
         }
     }
@@ -672,14 +582,14 @@ impl<M> Ring<M> {
         outputs: &mut Outputs,
     ) {
         self.outbox.regular.push_filled(head, len, fill, safe && self.env.honour_safe);
-        if !self.outbox.syncing {
+        if !self.outbox.is_syncing() {
             self.request_token(now, outputs);
         }
     }
 
     /// Sends a message of service synchronization.
     pub fn mcast_sync(&mut self, parts: &[&[u8]], now: Instant, outputs: &mut Outputs) {
-        self.outbox.sync.push(parts, false);
+        self.outbox.push_sync(parts);
         self.request_token(now, outputs);
     }
 
@@ -696,7 +606,11 @@ impl<M> Ring<M> {
     /// false, and assigns none, if other messages must be delivered first.
     #[inline]
     pub fn number_next(&mut self, len: u64) -> bool {
-        self.outbox.is_empty() && self.ordering.pass_through(frames_for(len, self.outbox.regular.limit()))
+        if !self.outbox.is_empty() {
+            return false;
+        }
+        let frames = frames_for(len, self.outbox.regular.limit());
+        self.ordering.pass_through(frames)
     }
 
     /// On a ring of one, which has no token, assigns sequence numbers to the queued messages.
@@ -710,35 +624,46 @@ impl<M> Ring<M> {
     /// The next event, in order.
     #[inline]
     pub fn poll_event(&mut self) -> Option<Event<M>> {
-        if let Some(event) = self.ordering.has_pending().then(|| self.ordering.poll_pending()).flatten() {
-            if matches!(event, Event::Config(_)) && self.members().len() == 1 {
-                // A ring of one synchronizes at once. Synchronization messages left over from the previous ring would
-                // therefore be delivered after that, and be mistaken for client messages.
-                self.outbox.sync.clear();
+        if self.ordering.has_pending() {
+            if let Some(event) = self.ordering.poll_pending() {
+                if matches!(event, Event::Config(_)) && self.members().len() == 1 {
+                    // A ring of one synchronizes at once. Synchronization messages left over from the previous ring
+                    // would therefore be delivered after that, and be mistaken for client messages.
+                    self.outbox.sync.clear();
+                }
+                return Some(event);
             }
-            return Some(event);
         }
         if !self.is_operational() {
             return None;
         }
+        if let Some(event) = self.ordering.poll_window() {
+            return Some(event);
+        }
         // On a ring of one, queued messages are numbered only after the earlier ones are delivered. Until then they
         // occupy the send queue, which applies backpressure to the clients.
-        self.ordering.poll_window().or_else(|| {
-            self.outbox.draining &= self.outbox.syncing || !self.outbox.is_empty();
-            self.number_queued();
-            self.ordering.poll_window()
-        })
+        self.outbox.on_all_delivered();
+        self.number_queued();
+        self.ordering.poll_window()
     }
 
-    /// The caller passes `on = true` to postpone the remaining events, and `on = false` once it has taken them all.
-    /// Returns whether delivery is paused.
+    /// Postpones the remaining events until [`Ring::resume_delivery`]. Returns false if the caller must take them now.
     ///
     /// A ring of one cannot pause its own messages, because they may still be in the sending client's shared memory.
     /// The exception is a new ring of one that still synchronizes, or delivers the messages queued before it formed.
-    pub fn pause_delivery(&mut self, on: bool, now: Instant) -> bool {
-        let paused = on && (self.members().len() > 1 || self.outbox.draining);
-        self.deferral.set_delivered(paused.then(|| self.ordering.delivered()), now);
-        paused
+    pub fn pause_delivery(&mut self, now: Instant) -> bool {
+        let can_pause = self.members().len() > 1 || self.outbox.is_draining();
+        if can_pause {
+            self.deferral.set_delivered(Some(self.ordering.delivered()), now);
+        } else {
+            self.resume_delivery(now);
+        }
+        can_pause
+    }
+
+    /// The caller has taken all events that it had postponed.
+    pub fn resume_delivery(&mut self, now: Instant) {
+        self.deferral.set_delivered(None, now);
     }
 
     /// The bytes of the message that was delivered last.
@@ -752,7 +677,10 @@ impl<M> Ring<M> {
     pub fn take_whole_messages(&mut self, take: impl FnMut(&Bytes, Range<usize>) -> bool) {
         self.ordering.reassembler.take_whole(take);
     }
+}
 
+/// Queries, and access to the parts.
+impl<M> Ring<M> {
     /// Returns true if the node is either on a ring or forming one.
     #[inline]
     pub fn is_started(&self) -> bool {
@@ -767,7 +695,7 @@ impl<M> Ring<M> {
 
     /// Whether services are synchronizing after a membership change.
     pub fn is_synchronizing(&self) -> bool {
-        self.outbox.syncing
+        self.outbox.is_syncing()
     }
 
     /// Returns true if the latest configuration change or any message before it has yet to be delivered.
@@ -778,7 +706,8 @@ impl<M> Ring<M> {
     /// Whether the ring takes client messages at all: not during synchronization.
     #[inline]
     pub fn takes_messages(&self) -> bool {
-        (!self.outbox.syncing || !self.obeys(Mutation::HoldBack)) && self.is_started()
+        let is_held_back = self.outbox.is_syncing() && self.obeys(Mutation::HoldBack);
+        !is_held_back && self.is_started()
     }
 
     /// Whether the ring takes client messages and its send queue has free space.
@@ -806,7 +735,7 @@ impl<M> Ring<M> {
     /// Whether messages have to be put into frames.
     #[inline]
     pub fn builds_frames(&self) -> bool {
-        self.env.always_frame || self.outbox.draining || !self.membership.is_singleton()
+        self.env.always_frame || self.outbox.is_draining() || !self.membership.is_singleton()
     }
 
     /// Members of the last configuration.
@@ -846,7 +775,10 @@ impl<M> Ring<M> {
 
     /// Whether all members are known to have the messages that were queued at the last [`Ring::await_confirmation`].
     pub fn is_confirmed(&self) -> bool {
-        !self.awaits_confirmation || self.outbox.regular.is_empty() && !self.ordering.has_unstable_from(self.env.me)
+        if !self.awaits_confirmation {
+            return true;
+        }
+        self.outbox.regular.is_empty() && !self.ordering.has_unstable_from(self.env.me)
     }
 
     /// The number of frame payloads that wait for the token, and how many more the clients may add.
@@ -867,15 +799,20 @@ impl<M> Ring<M> {
 
     /// The window in use.
     pub fn window_stats(&self) -> WindowStats {
-        self.policy.stats(self.members().len() < 2, &self.env)
+        self.policy.stats(self.members().len(), &self.env)
     }
 
     /// The last token visit at which all members had every frame, or more frames than before. On a ring of one, it is
     /// `now`. Returns `None` during a membership change and the service synchronization that follows it.
     #[inline]
     pub fn progress(&self, now: Instant) -> Option<Instant> {
-        let visit = if self.membership.is_singleton() { now } else { self.detector.progress_at() };
-        self.sends_regular().then_some(visit)
+        if !self.sends_regular() {
+            return None;
+        }
+        if self.membership.is_singleton() {
+            return Some(now);
+        }
+        Some(self.detector.progress_at())
     }
 
     /// What keeps the ring itself from delivering. A wait for service synchronization is not reported here.
@@ -905,10 +842,15 @@ impl<M> Ring<M> {
 
     /// The protocol's counters.
     pub fn counters(&self) -> RingCounters {
-        let (membership, ordering) = (self.membership.counters(), self.ordering.counters());
-        let (resent, asked, token_resent) = (ordering.resent, ordering.asked, self.sender.retransmissions());
-        let bad_frames = self.bad_frames + membership.bad_frames + ordering.bad_frames;
-        RingCounters { bad_frames, resent, asked, token_resent, ..membership }
+        let membership = self.membership.counters();
+        let ordering = self.ordering.counters();
+        RingCounters {
+            bad_frames: self.bad_frames + membership.bad_frames + ordering.bad_frames,
+            resent: ordering.resent,
+            asked: ordering.asked,
+            token_resent: self.sender.retransmissions(),
+            ..membership
+        }
     }
 
     /// Asserts the invariants of all parts.
@@ -922,7 +864,7 @@ impl<M> Ring<M> {
         self.deferral.check(regular_token);
         self.hold.check(regular_token);
         assert!(!view.operational || self.sender.has_sent() == regular_token);
-        assert!(self.outbox.syncing || self.outbox.sync.is_empty(), "sync messages must not follow the last barrier");
+        self.outbox.check();
     }
 }
 

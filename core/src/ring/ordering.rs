@@ -28,7 +28,7 @@ use super::env::{send, successor, Env, Outputs, View, ALL};
 use super::mutation::Mutation;
 use super::notices::Evidence;
 use super::outbox::Outbox;
-use super::overlap::Frames;
+use super::overlap::{Frames, TokenPosition};
 use crate::pack::Packed;
 use crate::run::Run;
 use crate::seq::Seq;
@@ -40,6 +40,8 @@ use crate::wire::token::{Token, RTR_MAX};
 
 /// The maximum number of missing frames that are tracked at a time.
 const MISSING_MAX: usize = 1024;
+/// The visit at which a missing frame counts as lost.
+const LOST_AT_VISIT: u32 = 2;
 
 /// What the ring delivers, in order.
 #[derive(Debug)]
@@ -132,16 +134,24 @@ impl<M> Ordering<M> {
     #[inline]
     pub fn receive(&mut self, mcast: Mcast, frame: Bytes, view: View<'_>, env: &Env, outputs: &mut Outputs) {
         let is_copy = mcast.encapsulated == RECOVERY;
-        if let Some(recovery) = self.recovery.as_mut().filter(|_| is_copy) {
-            recovery.on_copy(&frame);
+        if let Some(recovery) = &mut self.recovery {
+            if is_copy {
+                recovery.on_copy(&frame);
+            }
         }
         // Frames are relayed during recovery too, because the first members to install a ring begin to synchronize
         // while the others still recover.
         let circulates = view.operational || self.recovery.is_some();
-        let relayed = next_hop(mcast, view, env).filter(|_| circulates).map(|to| (to, frame.clone()));
+        let relayed = match next_hop(mcast, view, env) {
+            Some(to) if circulates => Some((to, frame.clone())),
+            _ => None,
+        };
         let content = if is_copy { Content::Copy(frame) } else { Content::Frames(frame.into()) };
         let is_new = self.live_mut().insert(Entry::received(mcast, content, env));
-        if let Some((to, frame)) = relayed.filter(|_| is_new) {
+        if !is_new {
+            return;
+        }
+        if let Some((to, frame)) = relayed {
             self.forwarder.push(to, frame.into(), env, outputs);
         }
     }
@@ -160,22 +170,39 @@ impl<M> Ordering<M> {
             return None;
         }
         let first = run.frame(at);
-        let order = FrameHeader::decode(first).ok().filter(|header| header.kind == FrameType::Mcast)?.order;
-        let mcast = Mcast::decode(first, order).ok()?;
-        let of_peer = mcast.ring == view.ring && mcast.from != env.me && view.members.contains(&mcast.from);
-        if !of_peer || ![ORDINARY, RELAYED].contains(&mcast.encapsulated) || mcast.guarantee == SAFE {
+        let FrameHeader { kind, order, .. } = FrameHeader::decode(first).ok()?;
+        if kind != FrameType::Mcast {
             return None;
         }
-        let follows = |(nth, frame): &(usize, &[u8])| {
-            frame::follows(first, frame, order, *nth as u32) && Packed::decode(&frame[MCAST_HEADER..], order).is_ok()
-        };
-        let frames = (at..run.len()).take(self.window.free_from(mcast.seq) as usize).map(|at| run.frame(at));
-        let count = frames.enumerate().take_while(follows).count();
-        let part = (count > 0).then(|| run.part(at..at + count))?;
+        let mcast = Mcast::decode(first, order).ok()?;
+        let is_of_peer = mcast.ring == view.ring && mcast.from != env.me && view.members.contains(&mcast.from);
+        let is_plain = [ORDINARY, RELAYED].contains(&mcast.encapsulated) && mcast.guarantee != SAFE;
+        if !is_of_peer || !is_plain {
+            return None;
+        }
+
+        let most = (run.len() - at).min(self.window.free_from(mcast.seq) as usize);
+        let mut count = 0;
+        while count < most {
+            let frame = run.frame(at + count);
+            if !frame::follows(first, frame, order, count as u32) {
+                break;
+            }
+            if Packed::decode(&frame[MCAST_HEADER..], order).is_err() {
+                break;
+            }
+            count += 1;
+        }
+        if count == 0 {
+            return None;
+        }
+
+        let part = run.part(at..at + count);
         if let Some(to) = next_hop(mcast, view, env) {
             self.forwarder.push(to, part.clone(), env, outputs);
         }
-        let (frames, content) = (count as u32, Content::Frames(part));
+        let frames = count as u32;
+        let content = Content::Frames(part);
         self.window.insert(Entry { first: mcast.seq, frames, origin: mcast.from, safe: false, content });
         Some(count)
     }
@@ -187,28 +214,39 @@ impl<M> Ordering<M> {
     /// ends, and recovery gives all members the same frames.
     pub fn is_valid(&self, token: &Token, members: &[NodeId]) -> bool {
         let window = self.live();
-        (token.aru_addr == NodeId(0) || members.contains(&token.aru_addr))
-            && token.rtr.len() <= RTR_MAX
-            && token.seq.distance_from(window.stable()) <= 2 * WINDOW
-            && token.aru.is_up_to(token.seq)
-            && window.high().is_up_to(token.seq)
+        let names_a_member = token.aru_addr == NodeId(0) || members.contains(&token.aru_addr);
+        let is_in_reach = token.seq.distance_from(window.stable()) <= 2 * WINDOW;
+        let covers_all_frames = token.aru.is_up_to(token.seq) && window.high().is_up_to(token.seq);
+        names_a_member && is_in_reach && covers_all_frames && token.rtr.len() <= RTR_MAX
     }
 
     /// Counts this visit for each missing frame up to `last`, and returns the newly lost frames. A frame counts as lost
     /// at the second visit, because at the first the token may merely have overtaken it. `took` is the duration of the
-    /// rotation, or `None` for a ring's first token. If the token `overtakes` frames on purpose, none is requested at
-    /// the first visit, whatever `miss_count_const` says.
-    pub fn count_missing(&mut self, last: Seq, took: Option<Span>, overtakes: bool, env: &Env) -> Loss {
-        let miss_count = env.config.miss_count_const.max(1 + u32::from(overtakes));
-        self.request_after = request_after(took.filter(|_| env.is_all_evensong()), miss_count);
-        let (mut loss, mut burst, mut missing) = (Loss::default(), 0, Vec::new());
-        let mut old = self.missing.iter().peekable();
+    /// rotation, or `None` for a ring's first token. If the token travels ahead of its frames on purpose, none is
+    /// requested at the first visit, whatever `miss_count_const` says.
+    pub fn count_missing(&mut self, last: Seq, took: Option<Span>, position: TokenPosition, env: &Env) -> Loss {
+        let miss_count = env.config.miss_count_const.max(position.visits_ahead() + 1);
+        self.request_after = match took {
+            Some(took) if env.is_all_evensong() => request_after(took, miss_count),
+            _ => miss_count,
+        };
+
+        let mut loss = Loss::default();
+        let mut burst = 0;
+        let mut missing = Vec::new();
+        let mut earlier = self.missing.iter().peekable();
         self.live().each_missing(last, MISSING_MAX, |seq| {
-            while old.next_if(|(other, _)| other.is_before(seq)).is_some() {}
-            let visits = old.next_if(|(other, _)| *other == seq).map_or(0, |(_, visits)| *visits) + 1;
-            if visits == 2 {
-                burst = if missing.last() == Some(&(seq.previous(), 2)) { burst + 1 } else { 1 };
-                loss = Loss { frames: loss.frames + 1, burst: loss.burst.max(burst) };
+            // Both lists are sorted, so the earlier entries before `seq` are of frames that have arrived since.
+            while earlier.next_if(|(other, _)| other.is_before(seq)).is_some() {}
+            let visits = match earlier.next_if(|(other, _)| *other == seq) {
+                Some((_, visits)) => visits + 1,
+                None => 1,
+            };
+            if visits == LOST_AT_VISIT {
+                let continues_burst = missing.last() == Some(&(seq.previous(), LOST_AT_VISIT));
+                burst = if continues_burst { burst + 1 } else { 1 };
+                loss.frames += 1;
+                loss.burst = loss.burst.max(burst);
             }
             missing.push((seq, visits));
         });
@@ -216,10 +254,10 @@ impl<M> Ordering<M> {
         loss
     }
 
-    /// The number of frames that were missing at the last `count_missing`. If the token `overtakes` frames on purpose,
-    /// they count only from the second visit on.
-    pub fn missing(&self, overtakes: bool) -> usize {
-        self.missing.iter().filter(|(_, visits)| *visits > u32::from(overtakes)).count()
+    /// The number of frames that were missing at the last `count_missing`, except those that the token has overtaken on
+    /// purpose.
+    pub fn missing(&self, position: TokenPosition) -> usize {
+        self.missing.iter().filter(|(_, visits)| *visits > position.visits_ahead()).count()
     }
 
     /// Whether a frame is missing although none was at the last visit, so that the token does not show the loss yet.
@@ -262,7 +300,8 @@ impl<M> Ordering<M> {
     /// stable.
     pub fn on_aru(&mut self, aru: Seq, env: &Env) -> Seq {
         let last = std::mem::replace(&mut self.last_aru, aru);
-        self.live_mut().set_stable(if env.rules.on(Mutation::TwoRotations) { aru.earlier(last) } else { aru });
+        let stable = if env.rules.on(Mutation::TwoRotations) { aru.earlier(last) } else { aru };
+        self.live_mut().set_stable(stable);
         if let Some(recovery) = &mut self.recovery {
             recovery.unwrap_copies(&mut self.window, env);
         }
@@ -289,7 +328,25 @@ impl<M> Ordering<M> {
         env: &Env,
         outputs: &mut Outputs,
     ) -> Sent {
-        let (window, mut sent, mut answered) = (self.live(), Sent::default(), Vec::new());
+        let sent = self.answer_requests(token, limit, view, env, outputs);
+        if env.rules.on(Mutation::Asking) {
+            self.add_requests(token, view.ring);
+        }
+        sent
+    }
+
+    /// Retransmits the requested frames that this node has, and removes their requests from the token.
+    fn answer_requests(
+        &mut self,
+        token: &mut Token,
+        limit: Sent,
+        view: View<'_>,
+        env: &Env,
+        outputs: &mut Outputs,
+    ) -> Sent {
+        let window = self.live();
+        let mut sent = Sent::default();
+        let mut answered = Vec::new();
         token.rtr.retain(|&(ring, seq)| {
             // Drop a request for a stable or unsent frame, which would otherwise stay in the list for ever.
             if ring != view.ring || seq.is_up_to(window.stable()) || token.seq.is_before(seq) {
@@ -297,27 +354,32 @@ impl<M> Ordering<M> {
             }
             // If this node's last retransmission did not arrive, leave the request to another member, which may have a
             // route to the requester.
-            let failed = view.members.len() > 2 && self.retransmitted.contains(&seq);
+            let has_failed = view.members.len() > 2 && self.retransmitted.contains(&seq);
             let fits = sent.frames < limit.frames && sent.bytes < limit.bytes;
-            let Some(frame) = window.frame(seq).filter(|_| fits && !failed && env.rules.on(Mutation::RetransmitList))
-            else {
+            if has_failed || !fits || !env.rules.on(Mutation::RetransmitList) {
                 return true;
-            };
-            sent = Sent { frames: sent.frames + 1, bytes: sent.bytes + frame.len() as u64 };
+            }
+            let Some(frame) = window.frame(seq) else { return true };
+            sent.frames += 1;
+            sent.bytes += frame.len() as u64;
             send(outputs, ALL, frame);
             answered.push(seq);
             false
         });
         self.retransmitted = answered;
         self.counters.resent += u64::from(sent.frames);
-        for &(seq, visits) in self.missing.iter().filter(|_| env.rules.on(Mutation::Asking)) {
-            let request = (view.ring, seq);
+        sent
+    }
+
+    /// Requests the frames that this node has missed for long enough, as far as the token has space.
+    fn add_requests(&mut self, token: &mut Token, ring: RingId) {
+        for &(seq, visits) in &self.missing {
+            let request = (ring, seq);
             if visits >= self.request_after && token.rtr.len() < RTR_MAX && !token.rtr.contains(&request) {
                 token.rtr.push(request);
                 self.counters.asked += 1;
             }
         }
-        sent
     }
 
     /// The number of frames that wait for the token.
@@ -350,7 +412,8 @@ impl<M> Ordering<M> {
                 (Content::Frames(run.clone()), run, safe)
             };
             let frames = run.len() as u32;
-            sent = Sent { frames: sent.frames + frames, bytes: sent.bytes + content.size() };
+            sent.frames += frames;
+            sent.bytes += content.size();
             token.seq = token.seq.plus(frames);
             self.originated = self.originated.wrapping_add(frames);
             self.live_mut().insert(Entry { first: header.seq, frames, origin: env.me, safe, content });
@@ -377,15 +440,19 @@ impl<M> Ordering<M> {
 
     /// Another member has retransmitted a frame of this node.
     pub fn on_repaired(&mut self, seq: Seq) {
-        self.repaired = Some(seq).filter(|seq| *seq == self.last_aru.next()).or(self.repaired);
+        if seq == self.last_aru.next() {
+            self.repaired = Some(seq);
+        }
     }
 
     /// Whether the first frame that a member misses is this node's, and no other member seems to have it.
     pub fn is_only_source(&self, me: NodeId) -> bool {
         let missing = self.last_aru.next();
+        if self.repaired == Some(missing) {
+            return false;
+        }
         let entry = self.live().entries().take_while(|entry| entry.first.is_up_to(missing)).last();
-        self.repaired != Some(missing)
-            && entry.is_some_and(|it| it.origin == me && missing.distance_from(it.first) < it.frames)
+        entry.is_some_and(|entry| entry.origin == me && missing.distance_from(entry.first) < entry.frames)
     }
 
     /// What is known about the sizes of the frames from `missing` on, which is the first frame that `member` lacks.
@@ -424,7 +491,10 @@ impl<M> Ordering<M> {
     /// On a ring of one, numbers a message that the caller delivers. Returns false if other messages must come first.
     #[inline]
     pub fn pass_through(&mut self, frames: u32) -> bool {
-        let is_next = !self.has_pending() && self.window.pass_through(frames);
+        if self.has_pending() {
+            return false;
+        }
+        let is_next = self.window.pass_through(frames);
         if is_next {
             self.originated = self.originated.wrapping_add(frames);
         }
@@ -433,7 +503,9 @@ impl<M> Ordering<M> {
 
     /// The token has stopped. An incomplete recovery is abandoned.
     pub fn stop(&mut self, env: &Env) {
-        (self.recovery, self.repaired, self.last_aru) = (None, None, env.rules.start());
+        self.recovery = None;
+        self.repaired = None;
+        self.last_aru = env.rules.start();
         self.missing.clear();
         self.retransmitted.clear();
         self.forwarder.clear();
@@ -441,7 +513,8 @@ impl<M> Ordering<M> {
 
     /// This node's entry for the commit token, without the ring id.
     pub fn commit_entry(&self) -> CommitEntry {
-        let (aru, high_delivered) = (self.window.my_aru(), self.window.due());
+        let aru = self.window.my_aru();
+        let high_delivered = self.window.due();
         CommitEntry { aru, high_delivered, received: u32::from(aru == self.window.high()), ring: RingId::default() }
     }
 
@@ -453,19 +526,26 @@ impl<M> Ordering<M> {
     /// The first regular token of the ring in recovery.
     pub fn create_token(&mut self, ring: RingId, env: &Env) -> Token {
         let mut token = Token::first(ring, env.rules.start());
-        self.recovery.iter_mut().for_each(|recovery| recovery.update_flag(&mut token));
+        if let Some(recovery) = &mut self.recovery {
+            recovery.update_flag(&mut token);
+        }
         token
     }
 
     /// During recovery, clears the token's retransmit flag if the flag is corrupt. `quiet` is the number of visits for
     /// which the token has brought no new frame.
     pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
-        self.recovery.iter().for_each(|recovery| recovery.correct_flag(token, quiet));
+        if let Some(recovery) = &self.recovery {
+            recovery.correct_flag(token, quiet);
+        }
     }
 
-    /// Ends a visit. Returns whether it completes a recovery.
-    pub fn end_visit(&mut self, token: &mut Token, env: &Env) -> bool {
-        self.recovery.as_mut().is_some_and(|recovery| recovery.end_visit(token, env))
+    /// Counts a visit towards the end of a running recovery. Returns whether that visit completes it.
+    pub fn advance_recovery(&mut self, token: &mut Token, env: &Env) -> bool {
+        match &mut self.recovery {
+            Some(recovery) => recovery.end_visit(token, env),
+            None => false,
+        }
     }
 
     /// Queues the rest of the old ring and both configurations, in the order of extended virtual synchrony.
@@ -482,7 +562,7 @@ impl<M> Ordering<M> {
         // hold an earlier message of such a node.
         let rest =
             old.drain(|node| transitional.members.contains(&node) || !env.rules.on(Mutation::TransitionalFilter));
-        let left = transitional.left.iter().copied().filter(|_| env.rules.on(Mutation::ForgetParts)).collect();
+        let left = if env.rules.on(Mutation::ForgetParts) { transitional.left.clone() } else { Vec::new() };
         self.pending.push_back(Pending::Config(Arc::new(transitional)));
         self.pending.extend(rest.into_iter().map(Pending::Frame));
         self.pending.extend([Pending::OldRingDone(left), Pending::Config(Arc::new(regular))]);
@@ -553,7 +633,7 @@ impl<M> Ordering<M> {
 
     /// The sequence number and the sender of the newest frame. During recovery, that is the newest copy.
     pub fn newest(&self) -> (Seq, NodeId) {
-        let window = self.recovery.as_ref().map_or(&self.window, |recovery| &recovery.window);
+        let window = self.live();
         (window.high(), window.last_sender())
     }
 
@@ -581,7 +661,9 @@ impl<M> Ordering<M> {
     pub fn check(&self, recovering: bool) {
         assert_eq!(self.recovery.is_some(), recovering);
         self.window.check();
-        self.recovery.iter().for_each(|recovery| recovery.window.check());
+        if let Some(recovery) = &self.recovery {
+            recovery.window.check();
+        }
         assert!(self.missing.len() <= MISSING_MAX && self.retransmitted.len() <= RTR_MAX);
     }
 }
@@ -589,12 +671,19 @@ impl<M> Ordering<M> {
 /// The member to which this node forwards a relayed frame. The last member before the frame's origin forwards nothing.
 #[inline]
 fn next_hop(mcast: Mcast, view: View<'_>, env: &Env) -> Option<NodeId> {
-    (mcast.encapsulated == RELAYED).then(|| successor(view.members, env.me)).filter(|to| *to != mcast.from)
+    if mcast.encapsulated != RELAYED {
+        return None;
+    }
+    let next = successor(view.members, env.me);
+    if next == mcast.from {
+        return None;
+    }
+    Some(next)
 }
 
 /// The number of visits after which a missing frame is requested. `miss_count_const` exists to give a late frame time
 /// to arrive, and slow rotations give it that time in fewer visits.
-fn request_after(rotation: Option<Span>, miss_count: u32) -> u32 {
-    let visits = rotation.map_or(u64::MAX, |took| (u64::from(miss_count) * DELAY_TARGET.0).div_ceil(took.0.max(1)));
+fn request_after(rotation: Span, miss_count: u32) -> u32 {
+    let visits = (u64::from(miss_count) * DELAY_TARGET.0).div_ceil(rotation.0.max(1));
     visits.max(2).min(miss_count.into()) as u32
 }

@@ -3,9 +3,10 @@
 //! While the services synchronize, only synchronization messages are sent. They have a queue of their own, so that a
 //! fragmented client message that the membership change interrupted can continue afterwards.
 
+use super::congestion::Sent;
 use super::env::Env;
 use super::mutation::Mutation;
-use super::queue::Queue;
+use super::queue::{Queue, Waiting};
 use crate::run::Run;
 use crate::wire::frame::{Mcast, MCAST_HEADER, SAFE};
 
@@ -16,15 +17,54 @@ pub struct Outbox {
     pub regular: Queue,
     pub sync: Queue,
     /// Whether the services are synchronizing, so that client messages must wait.
-    pub syncing: bool,
+    syncing: bool,
     /// True until a new ring of one has both synchronized and delivered the messages that were queued before it formed.
-    pub draining: bool,
+    draining: bool,
 }
 
 impl Outbox {
     /// For payloads of at most `limit` bytes.
     pub fn new(limit: usize) -> Outbox {
         Outbox { regular: Queue::new(limit), sync: Queue::new(limit), syncing: true, draining: false }
+    }
+
+    /// A ring has been installed. Client messages wait until [`Outbox::end_sync`].
+    pub fn start_sync(&mut self) {
+        self.syncing = true;
+    }
+
+    pub fn end_sync(&mut self) {
+        self.syncing = false;
+    }
+
+    #[inline]
+    pub fn is_syncing(&self) -> bool {
+        self.syncing
+    }
+
+    /// A ring of one has been installed. The messages that are already queued are in frames, so later ones must be
+    /// queued behind them, and cannot be delivered straight from their sender's memory.
+    pub fn start_draining(&mut self) {
+        self.draining = true;
+    }
+
+    /// The ring has delivered all messages that have left the queues.
+    #[inline]
+    pub fn on_all_delivered(&mut self) {
+        if self.draining && !self.syncing && self.is_empty() {
+            self.draining = false;
+        }
+    }
+
+    #[inline]
+    pub fn is_draining(&self) -> bool {
+        self.draining
+    }
+
+    /// Queues a message of service synchronization. Such messages never ask for safe delivery.
+    pub fn push_sync(&mut self, parts: &[&[u8]]) {
+        let safe = false;
+        self.sync.push(parts, safe);
     }
 
     #[inline]
@@ -34,7 +74,8 @@ impl Outbox {
 
     /// Whether a message may be sent now.
     pub fn has_sendable(&self) -> bool {
-        !self.sync.is_empty() || !self.syncing && !self.regular.is_empty()
+        let has_client_message = !self.syncing && !self.regular.is_empty();
+        has_client_message || !self.sync.is_empty()
     }
 
     /// The number of complete payloads in both queues.
@@ -44,7 +85,10 @@ impl Outbox {
 
     /// The number of complete payloads that may be sent: client messages do not count during synchronization.
     pub fn backlog(&self) -> usize {
-        self.sync.len() + if self.syncing { 0 } else { self.regular.len() }
+        if self.syncing {
+            return self.sync.len();
+        }
+        self.len()
     }
 
     /// Bytes of a full data frame.
@@ -76,28 +120,43 @@ impl Outbox {
         self.sync.flush();
     }
 
-    /// How many frames to send in a token visit of about `frames` frames and `bytes` bytes, so that the visit ends at a
-    /// message boundary. `None` during synchronization, or if synchronization messages that are still queued fill the
-    /// visit. See [`Queue::visit`].
-    pub fn fit(&self, frames: u32, bytes: u64) -> Option<u32> {
-        let sync = self.sync.len() as u32;
-        (sync < frames && !self.syncing).then(|| sync + self.regular.visit(frames - sync, bytes, self.full_frame()))
+    /// Turns a `limit` in bytes into a number of frames that ends the visit at a message boundary (see
+    /// [`Queue::visit`]). The limit stays as it is if it counts only frames, or if the visit sends no client message.
+    pub fn end_at_message(&self, limit: Sent) -> Sent {
+        let sync_frames = self.sync.len() as u32;
+        if limit.bytes == u64::MAX || self.syncing || sync_frames >= limit.frames {
+            return limit;
+        }
+        let client_frames = self.regular.visit(limit.frames - sync_frames, limit.bytes, self.full_frame());
+        Sent { frames: sync_frames + client_frames, bytes: u64::MAX }
     }
 
     /// Removes up to `most` frames, and returns them and whether they need safe delivery. `first` is the header of the
     /// first frame.
     pub fn pop(&mut self, first: Mcast, most: usize, env: &Env) -> Option<(Run, bool)> {
-        let (mut waiting, regular) = match self.sync.pop(most) {
-            Some(waiting) => (waiting, false),
-            None if self.syncing && env.rules.on(Mutation::HoldBack) => return None,
-            None => (self.regular.pop(most)?, true),
-        };
-        let header = Mcast { guarantee: if waiting.safe { SAFE } else { 0 }, ..first };
-        header.write_run(waiting.batch.stride, &mut waiting.batch.bytes);
-        let frames = Run::new(waiting.batch.bytes.freeze(), waiting.batch.stride);
-        if regular {
-            self.regular.sent(&frames, waiting.safe);
+        if let Some(waiting) = self.sync.pop(most) {
+            return Some(into_frames(waiting, first));
         }
-        Some((frames, waiting.safe))
+        if self.syncing && env.rules.on(Mutation::HoldBack) {
+            return None;
+        }
+        let waiting = self.regular.pop(most)?;
+        let (frames, safe) = into_frames(waiting, first);
+        self.regular.sent(&frames, safe);
+        Some((frames, safe))
     }
+
+    /// Asserts the invariants.
+    pub fn check(&self) {
+        assert!(self.syncing || self.sync.is_empty(), "sync messages must not follow the last barrier");
+    }
+}
+
+/// Writes the headers in front of the payloads, and returns the frames and whether they need safe delivery.
+#[inline]
+fn into_frames(mut waiting: Waiting, first: Mcast) -> (Run, bool) {
+    let guarantee = if waiting.safe { SAFE } else { 0 };
+    let header = Mcast { guarantee, ..first };
+    header.write_run(waiting.batch.stride, &mut waiting.batch.bytes);
+    (Run::new(waiting.batch.bytes.freeze(), waiting.batch.stride), waiting.safe)
 }

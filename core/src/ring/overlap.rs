@@ -5,9 +5,27 @@
 //! the frames of the previous rotation, so at most two rotations are in flight. The idea is that of Babay and Amir,
 //! "Fast Total Ordering for Modern Data Centers" (2016).
 //!
+//! ```text
+//! time ------------------------------------------------------------->
+//!
+//! taking turns   link of A   [ frames of A ]T
+//!                link of B                   [ frames of B ]T
+//!                link of C                                   [ frames of C ]T
+//!
+//! overlapping    link of A   T[ frames of A ]T[ frames of A ]
+//!                link of B    T[ frames of B ]T[ frames of B ]
+//!                link of C     T[ frames of C ]T[ frames of C ]
+//! ```
+//!
+//! A visit still produces its new frames before the token (T), because the token carries their last sequence number.
+//! [`send_token_first`] then changes the order in the output queue.
+//!
 //! Ordering needs no rule for this, since a frame counts as lost only when a second token has passed it. But the
 //! duration of a rotation now measures the load of the rotation before it. All members must know that, so the choice is
 //! a flag in the token.
+
+use std::collections::VecDeque;
+use std::ops::Range;
 
 use super::congestion::Rotation;
 use super::terms::PROMPT;
@@ -29,6 +47,37 @@ pub struct Frames {
     pub until: Seq,
 }
 
+/// Where a token has travelled, relative to the new frames of its rotation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TokenPosition {
+    BehindFrames,
+    /// Visits have overlapped, so frames that the token announces may still be on their way.
+    AheadOfFrames,
+}
+
+impl TokenPosition {
+    /// For how many visits a frame may be missing only because the token has overtaken it on purpose.
+    pub fn visits_ahead(self) -> u32 {
+        match self {
+            TokenPosition::BehindFrames => 0,
+            TokenPosition::AheadOfFrames => 1,
+        }
+    }
+}
+
+/// Moves the `new_frames` of a visit to the end of the `outputs`, behind the token that the visit has just queued.
+///
+/// ```text
+/// before   relayed frames, retransmissions | new frames | token
+/// after    relayed frames, retransmissions | token | new frames
+/// ```
+///
+/// The other frames stay ahead. A token has passed them once already, and they would seem lost if it did so again.
+pub fn send_token_first<T>(outputs: &mut VecDeque<T>, new_frames: Range<usize>) {
+    let from_new_frames = &mut outputs.make_contiguous()[new_frames.start..];
+    from_new_frames.rotate_left(new_frames.len());
+}
+
 /// One node's part in the choice.
 #[derive(Debug)]
 pub struct Overlap {
@@ -36,8 +85,8 @@ pub struct Overlap {
     on: bool,
     /// The frames of the last rotation.
     frames: Frames,
-    /// Whether any of its visits overlapped.
-    has_overlapped: bool,
+    /// Where the token travelled in it.
+    position: TokenPosition,
     /// How long it took, without holds and rests.
     busy: Span,
     /// The rotations for which this node still wants visits to overlap.
@@ -50,7 +99,14 @@ impl Overlap {
     /// The state on a ring whose first frame follows `start`.
     pub fn new(start: Seq) -> Overlap {
         let frames = Frames { since: start, until: start };
-        Overlap { on: false, frames, has_overlapped: false, busy: Span::ZERO, wanted_for: 0, wish: None }
+        Overlap {
+            on: false,
+            frames,
+            position: TokenPosition::BehindFrames,
+            busy: Span::ZERO,
+            wanted_for: 0,
+            wish: None,
+        }
     }
 
     /// Whether the latest visit overlaps.
@@ -58,14 +114,17 @@ impl Overlap {
         self.on
     }
 
-    /// Records a token with this `seq`, and returns the frames behind which it has waited. The first token that
-    /// `overtakes` frames has waited behind none, and so measures nothing.
-    pub fn on_token(&mut self, seq: Seq, overtakes: bool) -> Option<Frames> {
-        let (previous, had_overlapped) = (self.frames, self.has_overlapped);
-        (self.frames, self.has_overlapped) = (Frames { since: previous.until, until: seq }, overtakes);
-        match self.has_overlapped {
-            true => had_overlapped.then_some(previous),
-            false => Some(self.frames),
+    /// Records a token with this `seq`, and returns the frames behind which it has waited. The first token that travels
+    /// ahead of its frames has waited behind none, and so measures nothing.
+    pub fn on_token(&mut self, seq: Seq, position: TokenPosition) -> Option<Frames> {
+        let previous_frames = self.frames;
+        let previous_position = self.position;
+        self.frames = Frames { since: previous_frames.until, until: seq };
+        self.position = position;
+        match (previous_position, position) {
+            (_, TokenPosition::BehindFrames) => Some(self.frames),
+            (TokenPosition::BehindFrames, TokenPosition::AheadOfFrames) => None,
+            (TokenPosition::AheadOfFrames, TokenPosition::AheadOfFrames) => Some(previous_frames),
         }
     }
 
@@ -74,24 +133,32 @@ impl Overlap {
     pub fn even_out(&mut self, rotation: Rotation) -> Rotation {
         let busy = rotation.took - rotation.hold - rotation.rested;
         let previous = std::mem::replace(&mut self.busy, busy);
-        let took = if rotation.overlapped { rotation.took - busy + (busy + previous) / 2 } else { rotation.took };
+        if !rotation.overlapped {
+            return rotation;
+        }
+        let took = rotation.took - busy + (busy + previous) / 2;
         Rotation { took, ..rotation }
     }
 
     /// Records a measured rotation. Overlapping gains if it has several large visits.
     pub fn on_rotation(&mut self, rotation: &Rotation) {
-        self.wanted_for = match rotation.load.large_visits {
-            _ if rotation.took > ROTATION_MAX => 0,
-            0 | 1 => self.wanted_for.saturating_sub(1),
-            _ => GRACE_ROTATIONS,
-        };
+        if rotation.took > ROTATION_MAX {
+            self.wanted_for = 0;
+        } else if rotation.load.large_visits > 1 {
+            self.wanted_for = GRACE_ROTATIONS;
+        } else {
+            self.wanted_for = self.wanted_for.saturating_sub(1);
+        }
         self.wish = Some(self.wanted_for > 0);
     }
 
     /// Takes the token's flag, and returns the one to pass on, which is set only if overlapping `is_allowed`.
     pub fn exchange(&mut self, flag: bool, is_allowed: bool) -> bool {
+        let wish = self.wish.take();
         // This node's wish is out of date if another member has just changed the flag.
-        self.on = self.wish.take().filter(|_| flag == self.on).unwrap_or(flag) && is_allowed;
+        let was_changed = flag != self.on;
+        let is_wanted = if was_changed { flag } else { wish.unwrap_or(flag) };
+        self.on = is_wanted && is_allowed;
         self.on
     }
 }
@@ -113,10 +180,18 @@ mod tests {
     }
 
     #[test]
+    fn the_token_overtakes_only_the_new_frames_of_its_visit() {
+        let mut outputs = VecDeque::from(["relayed", "retransmitted", "new 1", "new 2", "token"]);
+        send_token_first(&mut outputs, 2..4);
+        assert_eq!(outputs, ["relayed", "retransmitted", "token", "new 1", "new 2"]);
+    }
+
+    #[test]
     fn an_overtaking_token_measures_the_frames_of_the_rotation_before() {
         let mut overlap = Overlap::new(Seq(0));
         let measured = [(10, false), (20, true), (30, true), (40, true), (50, false)].map(|(seq, overtakes)| {
-            let frames = overlap.on_token(Seq(seq), overtakes);
+            let position = if overtakes { TokenPosition::AheadOfFrames } else { TokenPosition::BehindFrames };
+            let frames = overlap.on_token(Seq(seq), position);
             frames.map(|frames| (frames.since.0, frames.until.0))
         });
         assert_eq!(measured, [Some((0, 10)), None, Some((10, 20)), Some((20, 30)), Some((40, 50))]);

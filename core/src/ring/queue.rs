@@ -83,9 +83,11 @@ impl Queue {
     /// the visit's first.
     pub fn visit(&self, frames: u32, bytes: u64, whole: usize) -> u32 {
         // `fitting` counts the payloads within the limits. `before` counts those up to the last message boundary.
-        let (mut fitting, mut before) = (0, 0);
+        let mut fitting = 0;
+        let mut before = 0;
         // `message` counts the bytes since that boundary. A partly sent message counts as larger than `whole`.
-        let (mut total, mut message) = (0, if self.begun.is_empty() { 0 } else { whole });
+        let mut total = 0;
+        let mut message = if self.begun.is_empty() { 0 } else { whole };
         for (count, payload) in (1..).zip(self.waiting.iter().flat_map(|waiting| waiting.batch.each())) {
             total += payload.len() as u64;
             message += payload.len() - MCAST_HEADER - PACK_HEADER - PIECE_COST;
@@ -99,7 +101,8 @@ impl Queue {
                 if !fits {
                     return if before == 0 { count } else { before };
                 }
-                (before, message) = (count, 0);
+                before = count;
+                message = 0;
             }
         }
         fitting

@@ -81,21 +81,26 @@ impl Relay {
 
     /// If the ring relays with a gain, the rotations since the direct rate was measured.
     fn gain(&self) -> Option<u32> {
-        (self.on && self.has_gained).then_some(self.relayed_rotations)
+        if self.on && self.has_gained {
+            return Some(self.relayed_rotations);
+        }
+        None
     }
 
     /// Resumes suspended relaying for a visit of this many `frames`, and returns whether it has done so. Relaying adds
     /// almost a rotation (`base`) to the last member's latency, so sending the frames directly must take longer than
     /// that.
     pub fn resume(&mut self, frames: u32, base: Span, now: Instant) -> bool {
-        let gains =
-            || frames >= LARGE_VISIT && u64::from(frames) * 1_000_000_000 >= base.0.saturating_mul(self.direct_rate);
-        let resumes = self.suspended.is_some() && gains();
-        if resumes {
-            self.switch(true, now);
-            self.loaded_at = now;
+        if self.suspended.is_none() || frames < LARGE_VISIT {
+            return false;
         }
-        resumes
+        let gains = u64::from(frames) * 1_000_000_000 >= base.0.saturating_mul(self.direct_rate);
+        if !gains {
+            return false;
+        }
+        self.switch_on(now);
+        self.loaded_at = now;
+        true
     }
 
     /// Records a completed rotation. `base` is the duration of a rotation without load.
@@ -104,7 +109,8 @@ impl Relay {
         if load.largest < LARGE_VISIT {
             // Only a rotation without load may end relaying for a lull. Beside a load, that would count as a failure.
             if self.is_idle(took, now) {
-                (self.sample, self.wish) = (Sample::default(), Some(false));
+                self.sample = Sample::default();
+                self.wish = Some(false);
             }
             return;
         }
@@ -131,7 +137,8 @@ impl Relay {
         }
         self.sample = Sample::default();
         // Overlapping senders can fill all links without relaying, so their failed trial says nothing about a lone one.
-        if !self.on && std::mem::replace(&mut self.direct_overlapped, overlapped) != overlapped {
+        if !self.on && self.direct_overlapped != overlapped {
+            self.direct_overlapped = overlapped;
             self.backoff = Span::ZERO;
         }
         let wish = self.evaluate(sample, now);
@@ -149,7 +156,8 @@ impl Relay {
             self.has_gained |= 4 * sample.rate > 5 * self.direct_rate;
             self.has_gained && sample.rate >= self.direct_rate
         } else {
-            (self.direct_rate, self.suspended) = (sample.rate, None);
+            self.direct_rate = sample.rate;
+            self.suspended = None;
             // Loss prevents a trial, unless relaying has just worked well. Direct sending may itself cause the loss.
             (self.has_lasted || !sample.lossy) && now.since(self.changed_at) >= self.backoff
         }
@@ -162,33 +170,49 @@ impl Relay {
     /// Takes the token's flag, and returns the one to pass on. This node lacks `missing` frames. If those do not fit
     /// into one token's retransmit list, it ends relaying, since its successors lack them too.
     pub fn exchange(&mut self, flag: bool, missing: usize, now: Instant) -> bool {
-        // This node's decision is out of date if another member has just changed the flag.
-        let wish = self.wish.take().filter(|_| flag == self.on);
-        let on = wish.unwrap_or(flag) && missing <= RTR_MAX && self.relayed_rotations < RELAY_ROTATIONS;
-        if on != self.on || on != flag {
-            self.switch(on, now);
+        let wish = self.wish.take();
+        // This node's wish is out of date if another member has just changed the flag.
+        let was_changed = flag != self.on;
+        let is_wanted = if was_changed { flag } else { wish.unwrap_or(flag) };
+        let on = is_wanted && missing <= RTR_MAX && self.relayed_rotations < RELAY_ROTATIONS;
+        if !was_changed && on == flag {
+            return on;
+        }
+        if on {
+            self.switch_on(now);
+        } else {
+            self.switch_off(now);
         }
         on
     }
 
-    fn switch(&mut self, on: bool, now: Instant) {
+    /// Starts a trial, or resumes suspended relaying with the gain and the count that it had.
+    fn switch_on(&mut self, now: Instant) {
+        self.end_period(now);
+        self.on = true;
+        self.has_gained = self.suspended.is_some();
+        self.relayed_rotations = self.suspended.take().unwrap_or(0);
+    }
+
+    /// Ends relaying. An early end under load is a failed trial, and a lull only suspends relaying that has gained.
+    fn switch_off(&mut self, now: Instant) {
+        let earlier_backoff = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span::ZERO };
+        self.end_period(now);
+        let is_loaded = now.since(self.loaded_at) < IDLE / 2;
+        let has_failed = is_loaded && !self.has_lasted;
+        self.backoff = if has_failed { (earlier_backoff * 4).clamp(BACKOFF_MIN, BACKOFF_MAX) } else { Span::ZERO };
+        self.suspended = if is_loaded { None } else { self.gain() };
+        self.on = false;
+        self.has_gained = false;
+        self.relayed_rotations = 0;
+    }
+
+    /// Ends the period since the last change of the flag.
+    fn end_period(&mut self, now: Instant) {
         // The members' counts differ slightly, so half of the full count already shows that relaying has lasted.
         self.has_lasted = self.relayed_rotations >= RELAY_ROTATIONS / 2;
-        let is_loaded = now.since(self.loaded_at) < IDLE / 2;
-        let has_failed = !on && !self.has_lasted && is_loaded;
-        let earlier = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span(0) };
-        self.backoff = match (on, has_failed) {
-            (true, _) => self.backoff,
-            (false, true) => Span(4 * earlier.0).clamp(BACKOFF_MIN, BACKOFF_MAX),
-            (false, false) => Span(0),
-        };
-        let resumed = self.suspended.filter(|_| on);
-        self.suspended = self.gain().filter(|_| !on && !is_loaded);
-        self.on = on;
         self.changed_at = now;
         self.sample = Sample::default();
-        self.has_gained = resumed.is_some();
-        self.relayed_rotations = resumed.unwrap_or(0);
     }
 }
 

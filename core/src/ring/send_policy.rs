@@ -16,9 +16,8 @@ use super::frame_size::FrameSize;
 use super::mutation::Mutation;
 use super::ordering::WINDOW;
 use super::outbox::Outbox;
-use super::overlap::{Frames, Overlap};
+use super::overlap::{Frames, Overlap, TokenPosition};
 use super::relay::Relay;
-use super::terms::Terms;
 use crate::config::{ADAPTIVE_MAX, MAX_MESSAGES};
 use crate::seq::Seq;
 use crate::stats::WindowStats;
@@ -42,6 +41,15 @@ const UDPU_FRAME: u32 = 1500;
 /// Creates a controller. The `bool` is true if frames may span many datagrams.
 pub type Selector = fn(&Bounds, bool) -> Box<dyn Controller>;
 
+/// A rotation with at least `LOADED` frames.
+#[derive(Clone, Copy, Debug)]
+pub struct LoadedRotation {
+    /// Its duration, without a hold at this node.
+    pub took: Span,
+    /// Whether all members have the frames of earlier rotations.
+    pub lossless: bool,
+}
+
 /// Light senders, whose latency comes before the throughput of heavy ones.
 #[derive(Debug, Default)]
 struct LightSenders {
@@ -58,8 +66,14 @@ struct LightSenders {
 
 impl LightSenders {
     fn on_message(&mut self, now: Instant) {
-        let double_gap = self.last_message.replace(now).map(|last| Span(now.since(last).0.saturating_mul(2)));
-        let lasts = double_gap.filter(|double_gap| *double_gap <= SHARED_MAX).unwrap_or_default().max(SHARED_MIN);
+        let mut lasts = SHARED_MIN;
+        if let Some(last) = self.last_message {
+            let double_gap = now.since(last) * 2;
+            if double_gap <= SHARED_MAX {
+                lasts = lasts.max(double_gap);
+            }
+        }
+        self.last_message = Some(now);
         self.shared_until = self.shared_until.max(now.after(lasts));
     }
 }
@@ -103,9 +117,12 @@ pub struct SendPolicy {
 
 impl SendPolicy {
     pub fn new(netmtu: u32, env: &Env) -> SendPolicy {
-        let selector: Selector = |bounds, large_frames| match large_frames {
-            true => Box::new(Budget::new(bounds)),
-            false => Box::new(AdaptiveWindow::new(bounds)),
+        let selector: Selector = |bounds, large_frames| {
+            if large_frames {
+                Box::new(Budget::new(bounds))
+            } else {
+                Box::new(AdaptiveWindow::new(bounds))
+            }
         };
         SendPolicy::with(selector, FrameSize { configured: netmtu, datagram: None }, (u32::MAX, u32::MAX), 1, env)
     }
@@ -142,9 +159,10 @@ impl SendPolicy {
     /// the timeout to a rotation, so a ring that has ended sooner was not overloaded.
     pub fn reset(&mut self, members: usize, env: &Env) {
         let is_late = env.now.since(self.sent_at) > self.bounds.timeout / 4;
-        let overloaded = (self.sent.frames > MAX_MESSAGES && is_late).then(|| self.bounds.initial());
+        let was_overloaded = self.sent.frames > MAX_MESSAGES && is_late;
+        let capacity =
+            if was_overloaded { Some(self.bounds.initial()) } else { self.controller.capacity().or(self.capacity) };
         let path = if members > 1 { self.path.for_next_ring() } else { Path::default() };
-        let capacity = overloaded.or(self.controller.capacity()).or(self.capacity);
         let policy = SendPolicy::with(self.selector, self.frame_size, self.socket_buffers, members as u64 - 1, env);
         let relay = self.relay.for_next_ring();
         *self = SendPolicy { capacity, path, relay, backpressure: self.backpressure, ..policy };
@@ -163,10 +181,12 @@ impl SendPolicy {
         self.route = route;
         let (bounds, large_frames) = bounds(self.frame_size, self.socket_buffers, self.bounds.receivers, route, env);
         let old = std::mem::replace(&mut self.bounds, bounds);
-        if std::mem::replace(&mut self.large_frames, large_frames) == large_frames {
+        if self.large_frames == large_frames {
             self.controller.on_bounds(&old, &bounds);
         } else {
-            (self.controller, self.limit) = ((self.selector)(&bounds, large_frames), u64::MAX);
+            self.large_frames = large_frames;
+            self.controller = (self.selector)(&bounds, large_frames);
+            self.limit = u64::MAX;
             self.inherit();
         }
     }
@@ -199,12 +219,30 @@ impl SendPolicy {
     /// at most half of it, because a node sends its next visit before it can notice that the last has not drained.
     fn largest_visit(&self) -> u32 {
         let senders = self.load.competitors + 1;
-        let parts = match self.overlap.is_on() {
-            true => senders.max(2),
-            false if self.route.is_single_copy => senders,
-            false => 1,
+        let parts = if self.overlap.is_on() {
+            senders.max(2)
+        } else if self.route.is_single_copy {
+            senders
+        } else {
+            1
         };
         (self.bounds.visit / parts).max(self.bounds.visit.min(MAX_MESSAGES))
+    }
+
+    /// The number of frames that this visit and the next can take. A partly filled frame behind those is in no hurry,
+    /// and may still fill up.
+    pub fn lookahead(&self, env: &Env) -> usize {
+        2 * self.share(env) as usize
+    }
+
+    /// The limit on the retransmissions of a visit of `allowed` frames. If client messages are waiting, half of a byte
+    /// budget is left to them.
+    pub fn retransmit_limit(&self, allowed: u32, outbox: &Outbox, env: &Env) -> Sent {
+        let mut bytes = self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
+        if !outbox.regular.is_empty() {
+            bytes /= 2;
+        }
+        Sent { frames: allowed, bytes }
     }
 
     /// Whether the latest visit has emptied the queue with less than its share.
@@ -244,13 +282,22 @@ impl SendPolicy {
     }
 
     /// Whether an arriving token may have overtaken frames of the last rotation on purpose.
-    pub fn may_have_overtaken(&self, token: &Token, env: &Env) -> bool {
-        token.overlaps && env.features.overlap || self.overlap.is_on()
+    pub fn token_position(&self, token: &Token, env: &Env) -> TokenPosition {
+        let others_overlap = token.overlaps && env.features.overlap;
+        if others_overlap || self.overlap.is_on() {
+            TokenPosition::AheadOfFrames
+        } else {
+            TokenPosition::BehindFrames
+        }
     }
 
     /// Reports an arriving token's retransmit requests to the controller. All members have the frames up to `stable`.
     pub fn on_requests(&mut self, token: &Token, stable: Seq) {
-        token.rtr.iter().filter(|(ring, _)| *ring == token.ring).for_each(|(_, seq)| self.controller.on_lost(*seq));
+        for &(ring, seq) in &token.rtr {
+            if ring == token.ring {
+                self.controller.on_lost(seq);
+            }
+        }
         self.controller.on_stable(stable);
     }
 
@@ -260,70 +307,113 @@ impl SendPolicy {
     }
 
     /// Reports the rotation that `token` ends to the controller. `rotation` has its times and loss, and is `None` for
-    /// the first token. `received` lists the rotation's frames as for [`RotationLoad::of`]. Returns whether the
-    /// rotation was lossless, or `None` for the first token and for a rotation of fewer than `LOADED` frames.
+    /// the first token. `received` lists the rotation's frames as for [`RotationLoad::of`]. Returns the rotation if it
+    /// was measured, and was loaded.
     pub fn on_rotation<I: Iterator<Item = (NodeId, u32, u64)>>(
         &mut self,
         token: &Token,
         rotation: Option<Rotation>,
         received: impl FnOnce(Frames) -> I,
         env: &Env,
-    ) -> Option<bool> {
-        let overlapped = self.may_have_overtaken(token, env);
-        let rotation = rotation.map(|rotation| self.overlap.even_out(Rotation { overlapped, ..rotation }));
-        let frames @ Frames { since, until } = self.overlap.on_token(token.seq, overlapped)?;
-        let (rotation, lossless) = (rotation?, since.is_up_to(token.aru));
-        let load = RotationLoad::of(env.me, until.distance_from(since).min(WINDOW), received(frames), self.share(env));
+    ) -> Option<LoadedRotation> {
+        let position = self.token_position(token, env);
+        let frames = self.overlap.on_token(token.seq, position);
+        let mut rotation = rotation?;
+        let took = rotation.took;
+        rotation.overlapped = position == TokenPosition::AheadOfFrames;
+        rotation = self.overlap.even_out(rotation);
+        let frames = frames?;
+
+        let count = frames.until.distance_from(frames.since).min(WINDOW);
+        rotation.load = RotationLoad::of(env.me, count, received(frames), self.share(env));
+        rotation.lossless = frames.since.is_up_to(token.aru);
+        rotation.number = token.token_seq.0 / (self.bounds.receivers as u32 + 1);
+        rotation.shared = env.now < self.light.shared_until;
+        rotation.relayed = self.relay.is_on();
+        self.record_load(&rotation, env.now);
+        self.adapt_to(&rotation, env);
+
+        if rotation.load.frames < LOADED {
+            return None;
+        }
+        Some(LoadedRotation { took, lossless: rotation.lossless })
+    }
+
+    fn record_load(&mut self, rotation: &Rotation, now: Instant) {
+        let load = rotation.load;
         if load.frames - load.own >= LOADED {
-            self.contended_until = env.now.after(CONTENDED_FOR);
+            self.contended_until = now.after(CONTENDED_FOR);
         }
         self.load = load;
-        self.many_small_visits = lossless && load.frames as usize > LARGE_RING && load.largest < LARGE_VISIT;
-        let (number, shared) =
-            (token.token_seq.0 / (self.bounds.receivers as u32 + 1), env.now < self.light.shared_until);
-        let rotation = Rotation { number, load, lossless, shared, relayed: self.relay.is_on(), ..rotation };
-        self.overlap.on_rotation(&rotation);
+        self.many_small_visits = rotation.lossless && load.frames as usize > LARGE_RING && load.largest < LARGE_VISIT;
+    }
+
+    /// Passes a measured rotation to the three choices: overlapping, the window, and relaying.
+    fn adapt_to(&mut self, rotation: &Rotation, env: &Env) {
+        self.overlap.on_rotation(rotation);
         let was_long = self.path.is_long();
-        self.controller.on_rotation(&rotation, &mut self.path, &self.bounds, env.now);
-        if env.features.relay && env.config.relay {
+        self.controller.on_rotation(rotation, &mut self.path, &self.bounds, env.now);
+        if offers_relaying(env) {
             // The largest overlapping visits may drain while the token travels a long path, and so not delay it. Their
             // rate is nevertheless the most that this way of sending allows.
-            let is_capped = rotation.overlapped && load.largest >= self.largest_visit();
-            self.relay.on_rotation(&rotation, if is_capped { Span::ZERO } else { self.path.base() }, env.now);
+            let is_capped = rotation.overlapped && rotation.load.largest >= self.largest_visit();
+            let base = if is_capped { Span::ZERO } else { self.path.base() };
+            self.relay.on_rotation(rotation, base, env.now);
         }
         if self.path.is_long() != was_long {
             self.configure(env);
         }
-        (load.frames >= LOADED).then_some(lossless)
     }
 
     /// Applies the other members' congestion feedback in the token, and updates this node's. `missing` is the number of
     /// frames that this node lacks.
     pub fn exchange_feedback(&mut self, token: &mut Token, missing: usize, view: View<'_>, env: &Env) {
-        let was_relayed = self.relay.is_on();
-        token.relay = self.relay.exchange(token.relay && env.features.relay && env.config.relay, missing, env.now);
-        if was_relayed && !token.relay {
-            self.controller.on_direct(&self.bounds);
-        }
-        if was_relayed != token.relay {
-            self.configure(env);
-        }
-        let is_peer = |node: NodeId| node != env.me && view.members.contains(&node);
-        if is_peer(token.light) {
-            self.light.on_message(env.now);
-        } else {
-            token.light = if self.light.waiting && env.is_adaptive() { env.me } else { NodeId(0) };
-        }
+        self.exchange_relay_flag(token, missing, env);
+        self.exchange_light_sender(token, view, env);
         // A light sender's message would wait behind two rotations, and a probe needs empty links.
         let may_overlap = env.features.overlap && env.now >= self.light.shared_until && !self.path.is_probing();
         token.overlaps = self.overlap.exchange(token.overlaps, may_overlap);
-        let own = self.controller.overflow_limit().and_then(|bytes| u32::try_from(bytes).ok());
-        let own = own.map(|bytes| Limit { node: env.me, bytes });
-        let lowest =
-            own.into_iter().chain(token.limit.filter(|limit| is_peer(limit.node))).min_by_key(|limit| limit.bytes);
-        self.limit = lowest.map_or(u64::MAX, |limit| self.bounds.smallest_window().max(limit.bytes.into()));
+        self.exchange_limit(token, view, env);
+    }
+
+    fn exchange_relay_flag(&mut self, token: &mut Token, missing: usize, env: &Env) {
+        let was_relayed = self.relay.is_on();
+        let flag = token.relay && offers_relaying(env);
+        token.relay = self.relay.exchange(flag, missing, env.now);
+        if was_relayed == token.relay {
+            return;
+        }
+        if was_relayed {
+            self.controller.on_direct(&self.bounds);
+        }
+        self.configure(env);
+    }
+
+    /// The token names one member with a light sender. Only that member removes its name again.
+    fn exchange_light_sender(&mut self, token: &mut Token, view: View<'_>, env: &Env) {
+        if is_peer(token.light, view, env) {
+            self.light.on_message(env.now);
+        } else if self.light.waiting && env.is_adaptive() {
+            token.light = env.me;
+        } else {
+            token.light = NodeId(0);
+        }
+    }
+
+    /// The token carries the lowest overflow limit of any member. Only that member raises it again.
+    fn exchange_limit(&mut self, token: &mut Token, view: View<'_>, env: &Env) {
+        let mut lowest = token.limit.filter(|limit| is_peer(limit.node, view, env));
+        if let Some(Ok(bytes)) = self.controller.overflow_limit().map(u32::try_from) {
+            if lowest.is_none_or(|other| bytes <= other.bytes) {
+                lowest = Some(Limit { node: env.me, bytes });
+            }
+        }
+        self.limit = match lowest {
+            Some(limit) => self.bounds.smallest_window().max(limit.bytes.into()),
+            None => u64::MAX,
+        };
         self.controller.set_limit(self.limit);
-        token.limit = lowest.filter(|_| env.is_adaptive());
+        token.limit = if env.is_adaptive() { lowest } else { None };
     }
 
     /// The number of frames that a visit with this `backlog` may send, retransmissions included. It is 1 while the
@@ -337,18 +427,25 @@ impl SendPolicy {
         }
         // A light sender's message is at the end of the queue, so an extension helps only if it covers the whole
         // backlog.
-        let extends = self.light.waiting && backlog <= self.extended_share();
-        let allowed = self.share(env).max(if extends { backlog } else { 0 });
+        let mut allowed = self.share(env);
+        if self.light.waiting && backlog <= self.extended_share() {
+            allowed = allowed.max(backlog);
+        }
         if env.is_adaptive() {
             return allowed;
         }
         let guaranteed = self.controller.guaranteed(env.config.window_size, view.members.len() as u32);
-        allowed.min(env.config.window_size.saturating_sub(token.fcc).max(guaranteed))
+        let unused = env.config.window_size.saturating_sub(token.fcc);
+        allowed.min(unused.max(guaranteed))
     }
 
     /// Resumes relaying after a lull or on a new ring, if a visit of this many `frames` gains from it.
     pub fn resume_relaying(&mut self, token: &mut Token, frames: u32, env: &Env) {
-        if env.features.relay && env.config.relay && self.relay.resume(frames, self.path.base(), env.now) {
+        if !offers_relaying(env) {
+            return;
+        }
+        let has_resumed = self.relay.resume(frames, self.path.base(), env.now);
+        if has_resumed {
             token.relay = true;
             self.configure(env);
         }
@@ -359,9 +456,11 @@ impl SendPolicy {
         // A large ring also relays small visits when many members have one, as in every step of synchronization.
         let is_large = view.operational && view.members.len() > LARGE_RING && env.is_large();
         let is_bundled = is_large && (syncing || self.many_small_visits);
-        match if frames >= LARGE_VISIT { self.relay.is_on() } else { is_bundled && env.may_relay() } {
-            true => successor(view.members, env.me),
-            false => ALL,
+        let is_relayed = if frames >= LARGE_VISIT { self.relay.is_on() } else { is_bundled && env.may_relay() };
+        if is_relayed {
+            successor(view.members, env.me)
+        } else {
+            ALL
         }
     }
 
@@ -374,21 +473,30 @@ impl SendPolicy {
     /// `unstable` is the number of frames that some member may still lack. No frames remain if the unstable frames, the
     /// rest of this visit and one more rotation could together exceed `WINDOW`.
     pub fn remaining(&self, allowed: u32, earlier: Sent, unstable: u32, env: &Env) -> Sent {
-        let (allowed, window) = (allowed.saturating_sub(earlier.frames), self.bounds.frames(self.controller.window()));
-        let frames = if unstable > WINDOW.saturating_sub(allowed).saturating_sub(window) { 0 } else { allowed };
-        Sent { frames, bytes: self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes.saturating_sub(earlier.bytes)) }
+        let mut frames = allowed.saturating_sub(earlier.frames);
+        let next_rotation = self.bounds.frames(self.controller.window());
+        if unstable > WINDOW.saturating_sub(frames).saturating_sub(next_rotation) {
+            frames = 0;
+        }
+        let bytes = match self.budget(env) {
+            Some((budget, _)) => budget.saturating_sub(earlier.bytes),
+            None => u64::MAX,
+        };
+        Sent { frames, bytes }
     }
 
     /// Records `new` frames that followed `earlier` ones in the same visit, and updates this node's part of the token's
     /// `fcc`. `regular` is true if the ring is sending client messages.
     pub fn on_sent(&mut self, token: &mut Token, earlier: Sent, new: Sent, regular: bool, env: &Env) {
         let config = &env.config;
-        self.controller.on_sent(Seq(token.seq.0.wrapping_sub(new.frames)).next(), new, earlier.bytes);
+        let first = Seq(token.seq.0.wrapping_sub(new.frames)).next();
+        self.controller.on_sent(first, new, earlier.bytes);
         let sent = Sent { frames: earlier.frames + new.frames, bytes: earlier.bytes + new.bytes };
         let count = token.fcc.saturating_sub(self.sent.frames).saturating_add(sent.frames);
         // corosync treats an `fcc` above `window_size` as an unlimited window.
         token.fcc = if env.is_adaptive() { count } else { count.min(config.window_size.max(token.fcc)) };
-        (self.sent, self.sent_at) = (sent, env.now);
+        self.sent = sent;
+        self.sent_at = env.now;
         if self.backpressure && regular && self.budget(env).is_some() {
             // corosync ignores evensong's backpressure, but sends only `window_size - fcc` frames. So set `fcc` such
             // that corosync sends only as many bytes per visit as on udpu. With visits that small, delaying the
@@ -401,10 +509,13 @@ impl SendPolicy {
     /// Puts the `backlog` that this visit found into the token. Returns how many frames of `payload` bytes to queue for
     /// the next visit.
     pub fn end_visit(&mut self, token: &mut Token, backlog: u32, payload: usize, env: &Env) -> u32 {
-        token.backlog = token.backlog.wrapping_add(backlog).wrapping_sub(std::mem::replace(&mut self.backlog, backlog));
+        token.backlog = token.backlog.wrapping_sub(self.backlog).wrapping_add(backlog);
+        self.backlog = backlog;
+
         let share = self.share(env);
         self.light.waiting = false;
-        self.light.debt = (self.light.debt + self.sent.frames).saturating_sub(share).min(share.saturating_sub(1));
+        let excess = (self.light.debt + self.sent.frames).saturating_sub(share);
+        self.light.debt = excess.min(share.saturating_sub(1));
         let target = (share - self.light.debt).min(self.queued_share(payload, env));
         if env.now >= self.light.queue_shared_until {
             return target;
@@ -449,11 +560,13 @@ impl SendPolicy {
     }
 
     /// The window in use. A ring of one uses none, and reports the configured values.
-    pub fn stats(&self, alone: bool, env: &Env) -> WindowStats {
-        let (frames, visit_frames) = match alone {
-            true => (env.config.window_size, env.config.max_messages),
-            false => (self.bounds.frames(self.controller.window()), self.controller.share(1, &self.bounds)),
-        };
+    pub fn stats(&self, members: usize, env: &Env) -> WindowStats {
+        let mut frames = env.config.window_size;
+        let mut visit_frames = env.config.max_messages;
+        if members > 1 {
+            frames = self.bounds.frames(self.controller.window());
+            visit_frames = self.controller.share(1, &self.bounds);
+        }
         let frame = self.controller.budget(visit_frames).map_or(u64::MAX, |(_, frame)| frame).min(self.bounds.frame);
         WindowStats { bytes: u64::from(frames) * frame, frames, visit_frames, relayed: self.relay.is_on() }
     }
@@ -465,6 +578,15 @@ impl SendPolicy {
         assert!(self.share(env) >= 1, "a member's share must be at least one frame");
         assert!(self.extended_share() <= visit && self.load.own <= self.load.frames);
     }
+}
+
+fn is_peer(node: NodeId, view: View<'_>, env: &Env) -> bool {
+    node != env.me && view.members.contains(&node)
+}
+
+/// Whether all members can relay large visits, and this node's configuration allows it.
+fn offers_relaying(env: &Env) -> bool {
+    env.features.relay && env.config.relay
 }
 
 /// How many frames a socket buffer holds. The kernel counts each frame's allocation and metadata against the buffer,
@@ -498,7 +620,8 @@ impl Route {
 /// The bounds of a ring, and whether its frames may span many datagrams.
 fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, route: Route, env: &Env) -> (Bounds, bool) {
     let Route { is_long, is_wide, is_single_copy } = route;
-    let (config, large_frames) = (&env.config, size.is_large(env.features.all_evensong));
+    let config = &env.config;
+    let large_frames = size.is_large(env.features.all_evensong);
     let (window, visit) = match env.features.adaptive_window {
         Some(window) if is_wide => (window, size.convert(config.long_visit_max, ADAPTIVE_MAX.1)),
         Some(window) => (window, size.convert(config.adaptive_max.1, ADAPTIVE_MAX.1)),
@@ -521,7 +644,10 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, route: R
     // A visit must normally be transmitted within two thirds of `bounds.timeout`. But a high-latency path needs visits
     // as large as corosync's (`usual` bytes), so there such a visit is allowed to take a whole lease. The membership
     // survives that wherever corosync's does. The exception is not made if the failure timeout is below its default.
-    let lease = env.terms.filter(|terms| is_long && !terms.is_shortened()).map_or(Span(0), Terms::lease);
+    let lease = match env.terms {
+        Some(terms) if is_long && !terms.is_shortened() => terms.lease(),
+        _ => Span::ZERO,
+    };
     let usual = u64::from(MAX_MESSAGES) * u64::from(size.configured);
     let copies = if is_single_copy { 1 } else { receivers };
     (bounds.draining_within(copies, Span(bounds.timeout.0 / 3 * 2), usual, lease), large_frames)

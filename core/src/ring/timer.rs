@@ -38,7 +38,11 @@ impl Timer {
 
     /// If the timer is due at `now`, stops it and returns true.
     pub fn expire(&mut self, now: Instant) -> bool {
-        self.0 <= now && std::mem::take(self).is_running()
+        let is_due = self.is_running() && self.0 <= now;
+        if is_due {
+            self.stop();
+        }
+        is_due
     }
 }
 

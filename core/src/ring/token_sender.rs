@@ -41,10 +41,12 @@ pub enum Activity {
 
 impl Activity {
     pub fn of(idle: bool, loaded: bool) -> Activity {
-        match (idle, loaded) {
-            (true, _) => Activity::Idle,
-            (false, true) => Activity::Loaded,
-            (false, false) => Activity::Light,
+        if idle {
+            Activity::Idle
+        } else if loaded {
+            Activity::Loaded
+        } else {
+            Activity::Light
         }
     }
 }
@@ -89,10 +91,11 @@ pub struct TokenSender {
 
 impl TokenSender {
     /// Resets the state for a new ring. The estimate of the rotation time is kept, because the new ring will rotate
-    /// about as fast as the previous one. Only a ring of one (`singleton`) discards the estimate.
-    pub fn reset(&mut self, singleton: bool, env: &Env) {
-        let rotation = if singleton { Span(0) } else { self.rotation };
-        let (token_seq, jitter) = (env.rules.start().previous(), Jitter::new(env.now.0));
+    /// about as fast as the previous one. Only a ring of one discards the estimate.
+    pub fn reset(&mut self, members: usize, env: &Env) {
+        let rotation = if members == 1 { Span::ZERO } else { self.rotation };
+        let token_seq = env.rules.start().previous();
+        let jitter = Jitter::new(env.now.0);
         *self = TokenSender { token_seq, rotation, jitter, limit: self.limit, total: self.total, ..Self::default() };
     }
 
@@ -119,7 +122,8 @@ impl TokenSender {
 
     /// Sends the regular token to this node's successor among `members`.
     pub fn forward(&mut self, token: &Token, members: &[NodeId], activity: Activity, env: &Env, outputs: &mut Outputs) {
-        let (to, mut frame) = (successor(members, env.me), Vec::new());
+        let to = successor(members, env.me);
+        let mut frame = Vec::new();
         token.encode(env.me, to, Order::NATIVE, &mut frame);
         self.send(to, frame, activity, env, outputs);
     }
@@ -127,13 +131,16 @@ impl TokenSender {
     /// Sends a commit token on its next hop.
     pub fn forward_commit(&mut self, mut token: CommitToken, activity: Activity, env: &Env, outputs: &mut Outputs) {
         token.token_seq = token.token_seq.next();
-        let (to, mut frame) = (successor(&token.addrs, env.me), Vec::new());
+        let to = successor(&token.addrs, env.me);
+        let mut frame = Vec::new();
         token.encode(env.me, to, Order::NATIVE, &mut frame);
         self.send(to, frame, activity, env, outputs);
     }
 
     fn send(&mut self, to: NodeId, token: Vec<u8>, activity: Activity, env: &Env, outputs: &mut Outputs) {
-        (self.last, self.retries, self.copies) = (Some((to, token.into())), 0, 0);
+        self.last = Some((to, token.into()));
+        self.retries = 0;
+        self.copies = 0;
         self.transmit(activity, env, outputs);
     }
 
@@ -149,13 +156,18 @@ impl TokenSender {
         env: &Env,
         outputs: &mut Outputs,
     ) -> bool {
-        self.pace = self.last.as_ref().map(|(to, _)| pace(*to, self.arrived_before)).unwrap_or_default();
+        self.pace = match &self.last {
+            Some((successor, _)) => pace(*successor, self.arrived_before),
+            None => Pace::default(),
+        };
         let earliest = self.sent.after(self.pace.round_trip.min(longest_wait(env)));
         if env.now < earliest {
             self.timer.set(earliest);
             return false;
         }
-        (self.retries, self.copies, self.total) = (self.retries + 1, self.copies + 1, self.total + 1);
+        self.retries += 1;
+        self.copies += 1;
+        self.total += 1;
         self.transmit(activity, env, outputs);
         true
     }
@@ -166,29 +178,41 @@ impl TokenSender {
     }
 
     fn transmit(&mut self, activity: Activity, env: &Env, outputs: &mut Outputs) {
-        if let Some((to, token)) = self.last.clone() {
-            let mut timeout = self.next_timeout(activity, env);
-            // With fast membership, a node behind a lossy or flapping link stays in the ring as long as some of its
-            // status frames get through. Those are sent once per tick. The token needs as many chances to cross that
-            // link, so after the first retransmission its timeout is at most one tick, unless those frames are rarer.
-            let tick = env.terms.map(|terms| terms.ticks(1).min(env.config.token_retransmit));
-            if let Some(tick) = tick.filter(|tick| self.retries > 0 && timeout >= *tick) {
-                timeout = tick - self.jitter.below(tick / 3);
-            }
-            let backoff = self.pace.backoff;
-            if self.retries >= EAGER_RETRIES && backoff > Span::ZERO {
-                timeout = timeout.max(backoff / 4 + self.jitter.below(backoff / 2));
-            }
-            let longest = longest_wait(env);
-            timeout = timeout.max(self.rotation.min(longest));
-            if self.limit.pauses_after(self.copies) {
-                let pause = PAUSE.min(longest);
-                timeout = timeout.max(pause - self.jitter.below(pause / 4));
-            }
-            self.sent = env.now;
-            self.timer.set(env.now.after(timeout));
-            send(outputs, to, token);
+        let Some((to, token)) = self.last.clone() else { return };
+        let mut timeout = self.next_timeout(activity, env);
+        timeout = self.shorten_to_tick(timeout, env);
+        timeout = self.lengthen_for_path(timeout, env);
+        self.sent = env.now;
+        self.timer.set(env.now.after(timeout));
+        send(outputs, to, token);
+    }
+
+    /// With fast membership, a node behind a lossy or flapping link stays in the ring as long as some of its status
+    /// frames get through. Those are sent once per tick. The token needs as many chances to cross that link, so after
+    /// the first retransmission its timeout is at most one tick.
+    fn shorten_to_tick(&mut self, timeout: Span, env: &Env) -> Span {
+        let Some(terms) = env.terms else { return timeout };
+        let tick = terms.ticks(1).min(env.config.token_retransmit);
+        if self.retries == 0 || timeout < tick {
+            return timeout;
         }
+        tick - self.jitter.below(tick / 3)
+    }
+
+    /// Spaces the copies on a path that needs it: one on which the status frames have become rare, one that is slow,
+    /// or one that limits its packet rate.
+    fn lengthen_for_path(&mut self, mut timeout: Span, env: &Env) -> Span {
+        let backoff = self.pace.backoff;
+        if self.retries >= EAGER_RETRIES && backoff > Span::ZERO {
+            timeout = timeout.max(backoff / 4 + self.jitter.below(backoff / 2));
+        }
+        let longest = longest_wait(env);
+        timeout = timeout.max(self.rotation.min(longest));
+        if self.limit.pauses_after(self.copies) {
+            let pause = PAUSE.min(longest);
+            timeout = timeout.max(pause - self.jitter.below(pause / 4));
+        }
+        timeout
     }
 
     /// The ring is no longer idle: resets the backoff, so that a lost token does not cost all of `token_retransmit`.
@@ -214,23 +238,32 @@ impl TokenSender {
     /// ring.
     fn next_timeout(&self, activity: Activity, env: &Env) -> Span {
         let activity = if env.rules.on(Mutation::QuickRetransmit) { activity } else { Activity::Idle };
+        let mut configured = env.config.token_retransmit;
         // On a leased ring, `token_retransmit` allows for a hold. A ring that is not idle has none to wait for.
-        let unheld = env.terms.filter(|_| activity != Activity::Idle).map_or(Span(u64::MAX), |terms| terms.ticks(2));
-        self.timeout(activity, env.config.token_retransmit.min(unheld))
+        if let Some(terms) = env.terms {
+            if activity != Activity::Idle {
+                configured = configured.min(terms.ticks(2));
+            }
+        }
+        self.timeout(activity, configured)
     }
 
     /// The retransmit timeout, which doubles with each retransmission, up to the `configured` time.
     fn timeout(&self, activity: Activity, configured: Span) -> Span {
-        let first = match self.rotation.0 {
-            _ if activity == Activity::Idle => return configured,
-            0 => QUICK_START,
-            rotation => Span(rotation.saturating_mul(QUICK_ROTATIONS)).max(QUICK_MIN),
-        };
+        if activity == Activity::Idle {
+            return configured;
+        }
+        let mut first = QUICK_START;
+        if self.rotation != Span::ZERO {
+            first = (self.rotation * QUICK_ROTATIONS).max(QUICK_MIN);
+        }
         // On a slow link the token waits behind the data, and retransmissions would only join that queue. So wait at
         // least 1.5 times as long as the fastest of the last loaded rotations took.
-        let loaded = self.loaded.iter().min().filter(|_| activity == Activity::Loaded);
-        let first = first.max(Span(loaded.map_or(0, |took| took.0.saturating_add(took.0 / 2))));
-        Span(first.0.checked_shl(self.retries.min(20)).unwrap_or(u64::MAX)).min(configured)
+        if activity == Activity::Loaded {
+            let fastest = self.loaded.into_iter().min().unwrap_or_default();
+            first = first.max(fastest + fastest / 2);
+        }
+        Span(first.0 << self.retries.min(20)).min(configured)
     }
 
     /// Whether the last token has been retransmitted. Retransmissions before a call of `hasten` do not count.
@@ -268,15 +301,17 @@ fn longest_wait(env: &Env) -> Span {
 /// rotation with a lost token includes the retransmit timeout. That timeout is a multiple of this estimate, so such
 /// samples would otherwise keep raising both.
 fn smoothed(rotation: Span, took: Span) -> Span {
-    let (old, took) = (rotation.0, took.0);
-    Span(match old {
-        0 => took,
+    if rotation == Span::ZERO {
+        took
+    } else if took < rotation / 64 {
         // A far shorter sample lowers the estimate quickly. The first sample may have included an outage, and the
         // estimate must recover before the ring goes idle, because idle rotations do not update it.
-        _ if took < old / 64 => old / 4,
-        _ if took < old => old - (old - took) / 4,
-        _ => old + (took.min(old.saturating_mul(2)) - old) / 16,
-    })
+        rotation / 4
+    } else if took < rotation {
+        rotation - (rotation - took) / 4
+    } else {
+        rotation + (took.min(rotation * 2) - rotation) / 16
+    }
 }
 
 #[cfg(test)]

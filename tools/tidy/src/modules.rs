@@ -35,6 +35,7 @@ const RING: &[&str] = &[
     "outbox detector deferral hold token_sender",
     "ordering",
     "send_policy membership",
+    "visit",
     "tests",
 ];
 const SAF: &[&str] = &[

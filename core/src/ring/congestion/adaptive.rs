@@ -15,7 +15,7 @@
 //! long paths and light senders.
 
 use super::overflow::Overflow;
-use super::{delay_target, scale, Bounds, Controller, Path, Rotation, DELAY_TARGET, VALID_FOR};
+use super::{delay_target, scale, shared_delay_target, Bounds, Controller, Path, Rotation, DELAY_TARGET, VALID_FOR};
 use crate::config::{MAX_MESSAGES, WINDOW_SIZE};
 use crate::time::{Instant, Span};
 
@@ -70,7 +70,8 @@ impl AdaptiveWindow {
     /// visit. The next burst of that size then fits into one visit.
     fn grown(&mut self, used: u64, path: &Path, bounds: &Bounds) -> u64 {
         let exhausted = used >= self.window / 4 * 3;
-        let in_burst = std::mem::replace(&mut self.exhausted, exhausted) || exhausted;
+        let in_burst = self.exhausted || exhausted;
+        self.exhausted = exhausted;
         if in_burst && path.is_long() && !self.limited {
             self.window + used
         } else {
@@ -91,7 +92,8 @@ impl Controller for AdaptiveWindow {
     }
 
     fn set_limit(&mut self, limit: u64) {
-        (self.window, self.limited) = (self.window.min(limit), limit != u64::MAX);
+        self.window = self.window.min(limit);
+        self.limited = limit != u64::MAX;
     }
 
     fn capacity(&self) -> Option<u64> {
@@ -99,7 +101,8 @@ impl Controller for AdaptiveWindow {
     }
 
     fn inherit(&mut self, capacity: u64, bounds: &Bounds) {
-        (self.capacity, self.window) = (Some(capacity), start(Some(capacity), bounds));
+        self.capacity = Some(capacity);
+        self.window = start(Some(capacity), bounds);
     }
 
     fn on_bounds(&mut self, old: &Bounds, new: &Bounds) {
@@ -126,7 +129,8 @@ impl Controller for AdaptiveWindow {
         let for_visit = (u64::from(load.largest) * bounds.initial()).div_ceil(MAX_MESSAGES.into());
         let used = for_visit.max(u64::from(load.frames) * frame);
         // On a long path the window grows further ahead of the load, so a smaller load counts as filling it.
-        let filled = used >= self.window / if path.is_long() { 4 } else { 2 };
+        let filled_at = if path.is_long() { self.window / 4 } else { self.window / 2 };
+        let filled = used >= filled_at;
         if filled {
             self.validated = now;
         }
@@ -146,13 +150,14 @@ impl Controller for AdaptiveWindow {
         // The delay that remains if the token was held for the longest possible time, and nothing drained in a rest.
         let least_delay = delay.saturating_sub(hold.0).saturating_sub(rested.0).max(1);
         // Whatever the path, no target exceeds an eighth of the timeout.
-        let target = delay_target(path.base(), shared).0.min(timeout.0 / 8);
+        let target = if shared { shared_delay_target(path.base()) } else { delay_target(path.base()) };
+        let target = target.0.min(timeout.0 / 8);
         // The sender's link idles while its frames are relayed hop by hop. A relayed visit may therefore take as long
         // as corosync needs to send a visit directly to all receivers.
-        let relay_target = match relayed && !shared {
-            true => (RELAY_DELAY.0 * receivers).min(RELAY_RECOVERY.0 / receivers).min(timeout.0 / 8),
-            false => 0,
-        };
+        let mut relay_target = 0;
+        if relayed && !shared {
+            relay_target = (RELAY_DELAY.0 * receivers).min(RELAY_RECOVERY.0 / receivers).min(timeout.0 / 8);
+        }
         let fits = |delay: u64| {
             // Delay shrinks the window below corosync's default only if that default would put the token timeout at
             // risk, by adding more than a quarter of the timeout to a rotation.
@@ -203,8 +208,9 @@ fn least_start(bounds: &Bounds) -> u64 {
 /// The largest window that a transfer starts with. Where corosync's frames span many datagrams, it is corosync's
 /// default window of such frames.
 fn largest_start(bounds: &Bounds) -> u64 {
-    match bounds.corosync_frame > bounds.frame {
-        true => u64::from(WINDOW_SIZE) * bounds.corosync_frame,
-        false => least_start(bounds),
+    if bounds.corosync_frame > bounds.frame {
+        u64::from(WINDOW_SIZE) * bounds.corosync_frame
+    } else {
+        least_start(bounds)
     }
 }

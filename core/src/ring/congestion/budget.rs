@@ -50,7 +50,11 @@ impl Visit {
     fn before_overflow(&self) -> Option<u64> {
         let (lost, tail) = self.losses();
         let passed = self.retransmitted + scale(self.bytes, self.lost.trailing_zeros().into(), self.frames.into());
-        (lost >= 3 && 4 * lost >= 3 * tail).then(|| passed.max(self.bytes / 2))
+        let has_lost_tail = lost >= 3 && 4 * lost >= 3 * tail;
+        if !has_lost_tail {
+            return None;
+        }
+        Some(passed.max(self.bytes / 2))
     }
 
     fn has_random_loss(&self) -> bool {
@@ -149,15 +153,19 @@ impl Controller for Budget {
         let Rotation { took, hold, load, lossless, .. } = *rotation;
         let RotationLoad { own_bytes: own, other_bytes: other, .. } = load;
         path.on_rotation(rotation, load.bytes * bounds.receivers, own.max(other) >= self.bytes() / 2);
-        let (largest, timeout, base) = (own.max(other), bounds.timeout.0, path.base());
+        let largest = own.max(other);
+        let timeout = bounds.timeout.0;
+        let base = path.base();
         let delay = took.0.saturating_sub(base.0).max(1);
         let least_delay = delay.saturating_sub(hold.0).max(1);
         // The budget grows by 1 / `step` of its size. It grows slowly while frames are missing: the retransmit requests
         // that would reveal an overflow come several rotations after the loss.
-        let step = match lossless {
-            true if path.is_long() && self.limit == u64::MAX => 1,
-            true => 2,
-            false => 16,
+        let step = if !lossless {
+            16
+        } else if path.is_long() && self.limit == u64::MAX {
+            1
+        } else {
+            2
         };
         let grown = |bytes: u64| bytes + bytes / step;
         // Match only three quarters of the largest visit among the other nodes, so that two evensong nodes do not keep

@@ -67,7 +67,9 @@ impl Overflow {
         // Heavy random loss has bursts too. So unless the rotation used more than corosync's default window, loss is
         // suspicious only if it forms a single gap.
         let gap = burst && loss.burst == loss.frames;
-        if gap || (burst || lost > expected / 8) && used > bounds.initial() {
+        let is_heavy = burst || lost > expected / 8;
+        let is_heavy_under_load = is_heavy && used > bounds.initial();
+        if gap || is_heavy_under_load {
             self.arrived = scale(used, (expected - lost).into(), expected.into());
             let massive = lost > expected / 2 && u64::from(lost) * bounds.frame > 2 * MERGED_MAX;
             self.score += if massive { SCORE_MAX } else { 2 };
@@ -75,7 +77,8 @@ impl Overflow {
                 let floor = if gap { WINDOW_MIN * bounds.frame } else { bounds.initial() };
                 let limit = (self.arrived / 4 * 3).max(used / 8).max(floor);
                 self.limit = Some(limit.min(self.limit.unwrap_or(u64::MAX)));
-                (self.score, self.hold) = (0, ROTATIONS_BEFORE_RAISE);
+                self.score = 0;
+                self.hold = ROTATIONS_BEFORE_RAISE;
             }
             return;
         }

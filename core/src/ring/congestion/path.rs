@@ -77,7 +77,8 @@ impl Path {
     pub(super) fn on_rotation(&mut self, rotation: &Rotation, bytes: u64, filled: bool) {
         let Rotation { hold, rested, number, load, overlapped, .. } = *rotation;
         // While visits overlap, the token can also wait behind the frames of other rotations.
-        let (took, light) = (rotation.took - rested, load.largest <= LIGHT && !overlapped);
+        let took = rotation.took - rested;
+        let light = load.largest <= LIGHT && !overlapped;
         let mut record = |samples: &mut [Span; SAMPLES], sample: Span| {
             samples.rotate_right(1);
             samples[0] = sample;
@@ -93,14 +94,16 @@ impl Path {
         self.base = self.base.min(took);
 
         if light || took.0 - self.base.0 <= self.base.0.max(DELAY_TARGET.0 / 2) {
-            (self.delayed_for, self.period) = (Span(0), PERIOD_MIN);
+            self.delayed_for = Span(0);
+            self.period = PERIOD_MIN;
         } else {
             self.delayed_for = Span(self.delayed_for.0.saturating_add(took.0));
         }
         self.probe = self.probe.saturating_sub(1);
         let due = Span(self.base.0.saturating_mul(PROBE_AFTER)).clamp(PROBE_AFTER_MIN, PROBE_AFTER_MAX);
         if filled && self.delayed_for >= due && number.is_multiple_of(self.period) {
-            (self.probe, self.period) = (PROBE_VISITS, PERIOD_MAX.min(2 * self.period));
+            self.probe = PROBE_VISITS;
+            self.period = PERIOD_MAX.min(2 * self.period);
         }
     }
 }

@@ -60,16 +60,21 @@ impl RotationLoad {
     /// Sums up a rotation of `frames` frames. `received` lists the batches that arrived as (origin, frames, bytes), in
     /// ring order or its reverse. `share` is the number of frames that this node may send per visit.
     pub fn of(me: NodeId, frames: u32, received: impl Iterator<Item = (NodeId, u32, u64)>, share: u32) -> RotationLoad {
-        let (mut load, mut seen) = (RotationLoad::default(), 0);
+        let mut load = RotationLoad::default();
+        let mut seen = 0;
         let mut runs = received.peekable();
         while let Some((origin, mut visit, mut bytes)) = runs.next() {
-            while let Some(run) = runs.next_if(|run| run.0 == origin) {
-                (visit, bytes) = (visit + run.1, bytes + run.2);
+            while let Some((_, frames, more_bytes)) = runs.next_if(|(next, ..)| *next == origin) {
+                visit += frames;
+                bytes += more_bytes;
             }
-            (seen, load.bytes, load.largest) = (seen + visit, load.bytes + bytes, load.largest.max(visit));
+            seen += visit;
+            load.bytes += bytes;
+            load.largest = load.largest.max(visit);
             load.large_visits += u32::from(visit >= LARGE_VISIT);
             if origin == me {
-                (load.own, load.own_bytes) = (load.own + visit, load.own_bytes.max(bytes));
+                load.own += visit;
+                load.own_bytes = load.own_bytes.max(bytes);
             } else {
                 load.competitors += u32::from(visit > share / 4);
                 load.other_bytes = load.other_bytes.max(bytes);

@@ -22,7 +22,11 @@ pub struct CatchUp {
 
 impl CatchUp {
     fn backlog_at(&self, seq: Seq) -> Option<u32> {
-        Some(seq.distance_from(self.delivered?)).filter(|frames| *frames > WINDOW_SIZE)
+        let frames = seq.distance_from(self.delivered?);
+        if frames <= WINDOW_SIZE {
+            return None;
+        }
+        Some(frames)
     }
 
     /// Decides whether a token at `seq` must wait. `share` is this node's share of the token timeout. Returns the time
@@ -34,14 +38,18 @@ impl CatchUp {
         if now < until {
             return Some(until);
         }
-        self.backlog.is_some_and(|before| backlog > before).then(|| now.after(share))
+        let has_grown = self.backlog.is_some_and(|before| backlog > before);
+        if has_grown {
+            return Some(now.after(share));
+        }
+        None
     }
 
     /// Called when the token at `seq` proceeds. Records the backlog, which `wait` compares with that of the next visit.
     /// If `may_send` is false, the ring takes no client messages, and no backlog is recorded.
     pub fn on_visit(&mut self, seq: Seq, may_send: bool) {
         self.arrived = None;
-        self.backlog = self.backlog_at(seq).filter(|_| may_send);
+        self.backlog = if may_send { self.backlog_at(seq) } else { None };
     }
 }
 

@@ -64,7 +64,8 @@ struct BurstLength {
     /// The estimated burst length.
     expected: u32,
     /// The number of consecutive bursts that were shorter than expected, and the longest of them.
-    short: (u32, u32),
+    short_bursts: u32,
+    longest_short: u32,
     /// The number of bursts since the last probe.
     unprobed: u32,
     /// The next probe starts when `unprobed` has reached both this value and `PROBE_MIN`.
@@ -80,7 +81,8 @@ impl BurstLength {
     /// Whether the burst is complete, so that the node should not wait for another message.
     #[inline]
     pub fn is_complete(&self) -> bool {
-        self.queued >= if self.probes() { EXPECTED_MAX } else { self.expected }
+        let awaited = if self.probes() { EXPECTED_MAX } else { self.expected };
+        self.queued >= awaited
     }
 
     fn probes(&self) -> bool {
@@ -92,17 +94,26 @@ impl BurstLength {
         let burst = std::mem::take(&mut self.queued);
         if self.probes() && (waited || burst == EXPECTED_MAX) {
             let backoff = if burst > self.expected { 0 } else { 2 * self.backoff.max(PROBE_MIN) };
-            (self.unprobed, self.backoff) = (0, backoff.min(PROBE_MAX));
+            self.unprobed = 0;
+            self.backoff = backoff.min(PROBE_MAX);
         }
         self.unprobed = self.unprobed.saturating_add(1);
         if burst >= self.expected {
-            (self.expected, self.short) = (burst, (0, 0));
+            self.expect(burst);
         } else if waited {
-            self.short = (self.short.0 + 1, self.short.1.max(burst));
-            if self.short.0 == SHORT_BURSTS {
-                (self.expected, self.short, self.backoff) = (self.short.1, (0, 0), 0);
+            self.short_bursts += 1;
+            self.longest_short = self.longest_short.max(burst);
+            if self.short_bursts == SHORT_BURSTS {
+                self.expect(self.longest_short);
+                self.backoff = 0;
             }
         }
+    }
+
+    fn expect(&mut self, length: u32) {
+        self.expected = length;
+        self.short_bursts = 0;
+        self.longest_short = 0;
     }
 }
 

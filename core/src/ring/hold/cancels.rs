@@ -22,7 +22,8 @@ pub(super) struct Cancels {
 impl Cancels {
     /// The token has visited this node, which answers its cancels.
     pub fn on_visit(&mut self) {
-        (self.requested, self.asked) = (None, None);
+        self.requested = None;
+        self.asked = None;
     }
 
     /// The token leaves this node, which answers the other members' cancels.

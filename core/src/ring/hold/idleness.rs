@@ -49,7 +49,8 @@ impl Idleness {
     /// Whether the holder may regard the ring as idle. That is assumed one visit early, since the nodes' counts differ.
     #[inline]
     pub fn may_be_idle(&self, env: &Env) -> bool {
-        self.count.saturating_add(2) > idle_after(false, env)
+        let is_holder = false;
+        self.count.saturating_add(2) > idle_after(is_holder, env)
     }
 
     /// Some member has a message. Returns whether the ring was idle until now.
@@ -66,7 +67,8 @@ impl Idleness {
     /// Starts a visit. Returns the number of frames that other members have sent since the last one.
     pub fn on_token(&mut self, seq: Seq) -> u32 {
         let new = seq.distance_from(self.seq);
-        (self.seq, self.others_sent) = (seq, new > 0);
+        self.seq = seq;
+        self.others_sent = new > 0;
         self.count = if new == 0 { self.count.saturating_add(1) } else { 0 };
         new
     }
@@ -101,8 +103,10 @@ impl Idleness {
 /// The rotations without a new frame after which the ring is idle. A configured count binds only the holder, because
 /// another member cannot know whether the holder has one too.
 fn idle_after(is_holder: bool, env: &Env) -> u32 {
-    match env.features.sender_hold && (env.config.may_hold_early || !is_holder) {
-        true => IDLE_ROTATIONS_MIN.min(env.config.seqno_unchanged_const),
-        false => env.config.seqno_unchanged_const,
+    let may_be_early = env.config.may_hold_early || !is_holder;
+    if env.features.sender_hold && may_be_early {
+        IDLE_ROTATIONS_MIN.min(env.config.seqno_unchanged_const)
+    } else {
+        env.config.seqno_unchanged_const
     }
 }

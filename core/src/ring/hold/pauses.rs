@@ -26,7 +26,10 @@ impl Pauses {
     /// If the next pause is likely to end within `limit`, returns the longest recent pause that did.
     pub fn expected_within(&self, limit: Span) -> Option<Span> {
         let short = || self.0.into_iter().filter(|pause| *pause <= limit);
-        short().max().filter(|_| 2 * short().count() >= self.0.len())
+        if 2 * short().count() < self.0.len() {
+            return None;
+        }
+        short().max()
     }
 }
 

@@ -54,9 +54,15 @@ impl Rest {
     /// The wait allows for twice the expected pause, and for one more `rotation`, which is what a late message would
     /// otherwise lose.
     pub fn wait(&mut self, limit: Span, rotation: Span, now: Instant) -> Option<Instant> {
-        let (cue, _) = self.pause.filter(|(_, since)| *since == now)?;
+        let (cue, since) = self.pause?;
+        if since != now {
+            return None;
+        }
         let (began, end) = self.period.unwrap_or((now, now + limit));
-        let pause = self.pauses[cue as usize].expected_within(end.since(now)).filter(|_| now < end)?;
+        if now >= end {
+            return None;
+        }
+        let pause = self.pauses[cue as usize].expected_within(end.since(now))?;
         self.period = Some((began, end));
         Some(end.min(now + pause * 2 + rotation))
     }

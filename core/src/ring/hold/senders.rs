@@ -41,8 +41,11 @@ impl Senders {
             self.handovers.record(if sender == holder { ENDLESS } else { now.since(self.active_at) });
             self.starter = Some(sender);
         }
-        self.turns = self.turns.saturating_add(u32::from(self.turns == 0 || self.last() != Some(sender)));
-        (self.newest, self.active_at) = (Some((seq, sender)), now);
+        if self.turns == 0 || self.last() != Some(sender) {
+            self.turns = self.turns.saturating_add(1);
+        }
+        self.newest = Some((seq, sender));
+        self.active_at = now;
         true
     }
 
@@ -70,7 +73,10 @@ impl Senders {
     /// the current rotation.
     #[inline]
     pub fn lone(&self) -> Option<NodeId> {
-        self.last().filter(|_| self.turns <= 1)
+        if self.turns > 1 {
+            return None;
+        }
+        self.last()
     }
 
     /// Whether a member other than the holder is likely to send before the ring has paused for `time`.

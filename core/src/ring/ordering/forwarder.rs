@@ -24,14 +24,16 @@ impl Forwarder {
     /// frames is preserved.
     #[inline]
     pub fn push(&mut self, to: NodeId, run: Run, env: &Env, outputs: &mut Outputs) {
-        let (len, room) = (PREFIX + run.bytes().len(), self.limit.min(u16::MAX.into()).saturating_sub(HEADER));
+        let len = PREFIX + run.bytes().len();
+        let room = self.limit.min(u16::MAX.into()).saturating_sub(HEADER);
         let waits = run.len() == 1 && 2 * len <= room;
         if !waits || self.bytes + len > room {
             self.flush(env, outputs);
         }
         if waits {
             self.frames.push(run.bytes().clone());
-            (self.to, self.bytes) = (to, self.bytes + len);
+            self.to = to;
+            self.bytes += len;
         } else {
             send(outputs, to, run);
         }

@@ -87,7 +87,8 @@ impl Reassembler {
         open.sync = self.syncing;
         let assembler = self.assemblers[usize::from(open.sync)].entry(origin).or_default();
         while open.next < open.run.len() {
-            let (start, len) = (open.next * open.run.stride(), open.run.frame(open.next).len());
+            let start = open.next * open.run.stride();
+            let len = open.run.frame(open.next).len();
             open.next += 1;
             if len < MCAST_HEADER || assembler.open(open.run.bytes(), start + MCAST_HEADER..start + len, order).is_err()
             {

@@ -75,7 +75,8 @@ impl<M> Recovery<M> {
 
     /// Another member's copy has arrived, so this node need not send its own.
     pub fn on_copy(&mut self, copy: &Bytes) {
-        if let Some((_, mcast)) = decapsulate(copy).filter(|(_, mcast)| Some(mcast.ring) == self.old_ring) {
+        let Some((_, mcast)) = decapsulate(copy) else { return };
+        if Some(mcast.ring) == self.old_ring {
             self.copied.insert(mcast.seq.0);
         }
     }
@@ -100,7 +101,8 @@ impl<M> Recovery<M> {
     pub fn unwrap_copies(&mut self, old: &mut Window<M>, env: &Env) {
         while let Some(Entry { content: Content::Copy(copy), .. }) = self.window.deliver_copy() {
             let Some((frame, mcast)) = decapsulate(&copy) else { continue };
-            if (Some(mcast.ring) == self.old_ring || !env.rules.on(Mutation::RingCheck)) && mcast.from != NodeId(0) {
+            let is_of_old_ring = Some(mcast.ring) == self.old_ring || !env.rules.on(Mutation::RingCheck);
+            if is_of_old_ring && mcast.from != NodeId(0) {
                 old.insert(Entry::received(mcast, Content::Frames(frame.into()), env));
             }
         }
@@ -119,9 +121,11 @@ impl<M> Recovery<M> {
     /// flag clears it.
     pub fn update_flag(&mut self, token: &mut Token) {
         if !self.copies.is_empty() && token.retrans == 0 {
-            (token.retrans, self.set_flag) = (1, true);
+            token.retrans = 1;
+            self.set_flag = true;
         } else if self.copies.is_empty() && token.retrans != 0 && self.set_flag {
-            (token.retrans, self.set_flag) = (0, false);
+            token.retrans = 0;
+            self.set_flag = false;
         }
     }
 
@@ -134,8 +138,8 @@ impl<M> Recovery<M> {
         if self.flag_clear == 2 {
             self.install_seq = token.seq;
         }
-        self.complete =
-            if self.flag_clear >= 3 && self.install_seq.is_up_to(token.aru) { self.complete + 1 } else { 0 };
+        let all_have_copies = self.flag_clear >= 3 && self.install_seq.is_up_to(token.aru);
+        self.complete = if all_have_copies { self.complete + 1 } else { 0 };
         self.complete == 2 || !env.rules.on(Mutation::InstallWait)
     }
 

@@ -174,12 +174,11 @@ impl<M> Window<M> {
     /// The number of consecutive frames from `first` on that are missing, and that the window can take.
     #[inline]
     pub fn free_from(&self, first: Seq) -> u32 {
-        let end = match self.high.is_before(first) {
-            true => self.my_aru.plus(WINDOW).next(),
-            false => {
-                let next = self.entries.partition_point(|entry| entry.last().is_before(first));
-                self.entries.get(next).map_or(first, |entry| entry.first)
-            }
+        let end = if self.high.is_before(first) {
+            self.my_aru.plus(WINDOW).next()
+        } else {
+            let next = self.entries.partition_point(|entry| entry.last().is_before(first));
+            self.entries.get(next).map_or(first, |entry| entry.first)
         };
         if self.my_aru.is_before(first) && first.is_before(end) {
             end.distance_from(first)
@@ -195,7 +194,10 @@ impl<M> Window<M> {
         let empty = self.entries.is_empty() && self.delivered == self.high;
         if empty {
             let last = self.high.plus(frames);
-            (self.my_aru, self.high, self.delivered, self.stable) = (last, last, last, last);
+            self.my_aru = last;
+            self.high = last;
+            self.delivered = last;
+            self.stable = last;
         }
         empty
     }
@@ -206,8 +208,9 @@ impl<M> Window<M> {
             return false;
         }
         let at = self.entries.partition_point(|other| other.first.is_before(entry.first));
-        let overlaps = self.entries.get(at).is_some_and(|other| other.first.is_up_to(entry.last()));
-        if overlaps || at > 0 && entry.first.is_up_to(self.entries[at - 1].last()) {
+        let overlaps_next = self.entries.get(at).is_some_and(|other| other.first.is_up_to(entry.last()));
+        let overlaps_previous = at > 0 && entry.first.is_up_to(self.entries[at - 1].last());
+        if overlaps_next || overlaps_previous {
             return false;
         }
         if self.high.is_before(entry.last()) {
@@ -274,7 +277,10 @@ impl<M> Window<M> {
 
     /// The next entry in order, if it is a recovery copy.
     pub fn deliver_copy(&mut self) -> Option<Entry<M>> {
-        self.entries.get(self.kept).filter(|next| matches!(next.content, Content::Copy(_)))?;
+        let next = self.entries.get(self.kept)?;
+        if !matches!(next.content, Content::Copy(_)) {
+            return None;
+        }
         self.deliver()
     }
 
@@ -283,7 +289,9 @@ impl<M> Window<M> {
     pub fn deliver(&mut self) -> Option<Entry<M>> {
         let next = self.entries.get(self.kept)?;
         let last = next.last();
-        if next.first != self.delivered.next() || next.safe && !last.is_up_to(self.stable) {
+        let follows_gap = next.first != self.delivered.next();
+        let awaits_members = next.safe && !last.is_up_to(self.stable);
+        if follows_gap || awaits_members {
             return None;
         }
         self.delivered = last;

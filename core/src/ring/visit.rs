@@ -1,0 +1,303 @@
+//! A *visit*: what a node does between the arrival of the regular token and its departure.
+//!
+//! [`Ring::visit`] runs nine phases. Each depends on an earlier one, so none of them can move:
+//!
+//! | phase | why it comes here |
+//! |---|---|
+//! | 1. measure the rotation | The token's counters still describe the last rotation, and no frame of this visit exists. |
+//! | 2. exchange feedback | The feedback follows from the measurement, and sets the window and the route for phase 4. |
+//! | 3. acknowledge | The token's aru shows which frames are stable. Those need no retransmission, and no longer count against the window. |
+//! | 4. send | Retransmissions go first, because a missing frame blocks the delivery of all later ones. |
+//! | 5. report in the token | This node's aru must include the frames that it has just sent. |
+//! | 6. check the progress | Only the updated aru shows who lags. A failure ends the ring, and with it the visit. |
+//! | 7. renew the leases | Forwarding the token is a promise to keep the members, so a node that has failed phase 6 must not make it. |
+//! | 8. finish a recovery | Phases 3 to 7 still act on the ring in recovery, and phase 9 must already see the installed one. |
+//! | 9. release the token | Whether the token may wait here depends on everything above. |
+//!
+//! A token that waits here after its visit (see `hold`) still lets the node send. [`Ring::continue_visit`] repeats the
+//! sending, the report and the release for that.
+
+use std::ops::Range;
+
+use super::congestion::Sent;
+use super::detector::{self, OwnPart, Suspicion};
+use super::env::{log_any, Outputs};
+use super::hold::{Afterwards, VisitSummary};
+use super::mutation::Mutation;
+use super::{notices, overlap, Ring};
+use crate::output::LogLevel;
+use crate::seq::Seq;
+use crate::wire::token::Token;
+
+/// What the previous visit knew about the frames that the other members have.
+#[derive(Clone, Copy, Debug)]
+struct PreviousVisit {
+    /// The aru with which the token arrived.
+    aru: Seq,
+    /// All members were known to have the frames up to here.
+    stable: Seq,
+}
+
+/// The result of a visit's sending phase.
+#[derive(Debug)]
+struct Sending {
+    /// The frames that were waiting for the token.
+    backlog: u32,
+    retransmitted: Sent,
+    /// The positions of the new frames in the output queue.
+    new_frames: Range<usize>,
+}
+
+impl<M> Ring<M> {
+    /// Handles an arriving token. Its visit begins now, unless the token is dropped or deferred.
+    pub(super) fn on_token(&mut self, token: Token, outputs: &mut Outputs) {
+        if !self.membership.expects_token(token.ring) {
+            return;
+        }
+        if self.obeys(Mutation::TokenCopies) && self.sender.is_duplicate(token.token_seq) {
+            self.hold.on_duplicate(token.seq, &self.env);
+            return;
+        }
+        let view = self.membership.view();
+        if !self.ordering.is_valid(&token, view.members) {
+            self.bad_frames += 1;
+            return;
+        }
+        let may_throttle = view.operational && self.takes_messages();
+        match self.deferral.admit(token, may_throttle, view.members.len(), &self.env) {
+            Some(token) => self.visit(token, outputs),
+            // The token is back, so the copy that this node has sent needs no retransmission.
+            None => self.sender.stop(),
+        }
+    }
+
+    /// Runs the phases of a visit. The head of this file gives the reason for their order.
+    fn visit(&mut self, mut token: Token, outputs: &mut Outputs) {
+        self.measure_rotation(&mut token, outputs);
+        self.exchange_feedback(&mut token);
+        let previous = self.acknowledge(&token);
+        let sending = self.send_frames(&mut token, outputs);
+        self.report_in_token(&mut token, sending.backlog);
+        if let Some(failure) = self.check_progress(&token, previous.aru, outputs) {
+            self.with_membership(outputs, |membership, call| membership.on_suspicion(failure, call));
+            return;
+        }
+        self.renew_leases(&mut token, outputs);
+        self.finish_recovery(&mut token, outputs);
+        self.release_token(token, previous.stable, sending, outputs);
+    }
+
+    /// Phase 1: tells each part about the rotation that the token has just completed.
+    fn measure_rotation(&mut self, token: &mut Token, outputs: &mut Outputs) {
+        let env = &self.env;
+        log_any(outputs, LogLevel::Notice, self.retransmit_log.line(&token.rtr, env.now));
+
+        // The rotation's time. `took` is `None` for the first token of a ring.
+        let arrival = self.hold.on_token(token);
+        let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), arrival.rested, env.now);
+        if let Some(took) = took {
+            log_any(outputs, LogLevel::Warning, notices::late_token(took, &env.config));
+        }
+
+        // Membership adapts its status requests to the path and to the load.
+        if self.sender.is_limited() {
+            self.membership.slow_down(env.now);
+        }
+        self.membership.set_idle(arrival.new_frames == 0 || token.relay, env);
+
+        // A damaged counter would circulate for as long as the ring lasts, so it is corrected before its first use.
+        self.policy.correct(token, arrival.new_frames, arrival.quiet_visits);
+        self.ordering.correct_flag(token, arrival.quiet_visits);
+
+        // The rotation's loss and load go to congestion control.
+        let position = self.policy.token_position(token, env);
+        let loss = self.ordering.count_missing(token.seq, took, position, env);
+        let rotation = took.map(|took| self.hold.rotation(took, arrival.rested, loss, env));
+        self.policy.on_requests(token, self.ordering.stable());
+        let loaded = self.policy.on_rotation(token, rotation, |frames| self.ordering.received(frames), env);
+
+        // The token waits behind a load, so its retransmit timeout must allow for a loaded rotation.
+        if let Some(loaded) = loaded {
+            let is_clean = loaded.lossless && !self.hold.is_idle();
+            self.sender.on_loaded_rotation(loaded.took, is_clean);
+        }
+    }
+
+    /// Phase 2: applies the other members' congestion feedback in the token, and adds that of this node.
+    fn exchange_feedback(&mut self, token: &mut Token) {
+        let env = &self.env;
+        let missing = self.ordering.missing(self.policy.token_position(token, env));
+        self.policy.exchange_feedback(token, missing, self.membership.view(), env);
+        if let Some((_, payload)) = self.policy.budget(env) {
+            self.outbox.regular.resize(payload);
+        }
+    }
+
+    /// Phase 3: learns from the token's aru which frames all members have. That releases waiting safe messages.
+    fn acknowledge(&mut self, token: &Token) -> PreviousVisit {
+        let stable = self.ordering.stable();
+        let aru = self.ordering.on_aru(token.aru, &self.env);
+        self.awaits_confirmation = !self.is_confirmed();
+        PreviousVisit { aru, stable }
+    }
+
+    /// Phase 4: answers the token's retransmit requests, and sends new frames with the rest of this node's allowance.
+    fn send_frames(&mut self, token: &mut Token, outputs: &mut Outputs) -> Sending {
+        let env = &self.env;
+        let view = self.membership.view();
+        self.outbox.flush(self.policy.lookahead(env));
+        let backlog = self.ordering.backlog(&self.outbox);
+        let allowed = self.policy.allowance(token, backlog, view, env);
+
+        let limit = self.policy.retransmit_limit(allowed, &self.outbox, env);
+        let retransmitted = self.ordering.retransmit(token, limit, view, env, outputs);
+
+        let start = self.end_of_frames(token, outputs);
+        self.send_new_frames(token, allowed, retransmitted, outputs);
+        let end = self.end_of_frames(token, outputs);
+        Sending { backlog, retransmitted, new_frames: start..end }
+    }
+
+    /// The position in `outputs` after all frames so far. An overlapping token overtakes exactly the new frames of its
+    /// visit, so no frame may then stay behind in the forwarder's buffer.
+    fn end_of_frames(&mut self, token: &Token, outputs: &mut Outputs) -> usize {
+        if token.overlaps {
+            self.ordering.forwarder.flush(&self.env, outputs);
+        }
+        outputs.len()
+    }
+
+    /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns how many it sent.
+    fn send_new_frames(&mut self, token: &mut Token, allowed: u32, earlier: Sent, outputs: &mut Outputs) -> u32 {
+        let env = &self.env;
+        let view = self.membership.view();
+        let unstable = token.seq.distance_from(self.ordering.stable());
+        let mut limit = self.policy.remaining(allowed, earlier, unstable, env);
+        if view.operational {
+            limit = self.outbox.end_at_message(limit);
+        }
+
+        let frames = limit.frames.min(self.outbox.backlog() as u32);
+        if self.sends_regular() {
+            self.policy.resume_relaying(token, earlier.frames + frames, env);
+        }
+        let to = self.policy.destination(frames, self.outbox.is_syncing(), view, env);
+        let new = self.ordering.originate(token, limit, to, &mut self.outbox, env, outputs);
+        self.policy.on_sent(token, earlier, new, self.sends_regular(), env);
+        new.frames
+    }
+
+    /// Phase 5: puts this node's `backlog` and aru into the token, and sizes the send queue for the next visit.
+    fn report_in_token(&mut self, token: &mut Token, backlog: u32) {
+        let env = &self.env;
+        let queue_target = self.policy.end_visit(token, backlog, self.outbox.regular.limit(), env);
+        self.outbox.regular.set_target(queue_target);
+        self.hold.on_sent(self.policy.sent().frames, token, env);
+        self.ordering.update_aru(token, env);
+    }
+
+    /// Phase 6: tells the failure detector whether the aru has advanced. Returns a failure that ends the ring.
+    fn check_progress(&mut self, token: &Token, previous_aru: Seq, outputs: &mut Outputs) -> Option<Suspicion> {
+        let env = &self.env;
+        let lagging = detector::lagging_member(token, previous_aru);
+        match self.detector.on_visit(lagging, env) {
+            // A stall is only explained here. The ring goes on, because the missing frame may still get through.
+            Some(Suspicion::Stalled(member)) => {
+                let evidence = self.ordering.evidence(token.aru.next(), member, env.me);
+                log_any(outputs, LogLevel::Warning, evidence.diagnosis(self.outbox.full_frame(), env.data_path));
+                None
+            }
+            Some(failure) => Some(failure),
+            None => self.detector.failure_to_send(|| OwnPart {
+                is_only_source: self.ordering.is_only_source(env.me),
+                is_spare: self.membership.is_spare(env.me),
+            }),
+        }
+    }
+
+    /// Phase 7: with fast membership, takes the other members' promises from the token, and adds this node's.
+    fn renew_leases(&mut self, token: &mut Token, outputs: &mut Outputs) {
+        let has_progressed = self.detector.progress_at() == self.env.now;
+        let sent = self.policy.sent().frames;
+        self.membership.on_visit(token, self.ordering.reach(), has_progressed, sent, &self.env, outputs);
+    }
+
+    /// Phase 8: installs the new ring if this visit completes a recovery. The services then synchronize.
+    fn finish_recovery(&mut self, token: &mut Token, outputs: &mut Outputs) {
+        let env = &self.env;
+        let is_complete = self.ordering.advance_recovery(token, env);
+        if !is_complete {
+            return;
+        }
+        let changes = self.membership.finish_recovery(env, outputs);
+        self.ordering.install(changes, env);
+        self.outbox.start_sync();
+        self.detector.on_progress(env.now);
+        self.hold.on_install();
+    }
+
+    /// Phase 9: forwards the token, or lets it wait here for the next message.
+    fn release_token(&mut self, mut token: Token, previous_stable: Seq, sending: Sending, outputs: &mut Outputs) {
+        let env = &self.env;
+        let view = self.membership.view();
+        token.token_seq = token.token_seq.next();
+        self.deferral.pace(self.detector.is_stalled(), self.policy.sent().frames, view.members.len(), env);
+
+        let summary = VisitSummary {
+            was_stable: token.seq.is_up_to(previous_stable),
+            has_repairs: sending.retransmitted.frames > 0 || !token.rtr.is_empty(),
+            sends_regular: self.sends_regular(),
+            is_settled: self.ordering.is_settled(&token),
+            has_spare_share: self.policy.has_spare_share(&self.outbox, env),
+            others_wait: token.backlog != sending.backlog,
+            rotation: self.policy.base_rotation(),
+        };
+        match self.hold.keep(token, summary, view, env) {
+            Some(token) => {
+                self.forward_token(&token, outputs);
+                if token.overlaps {
+                    overlap::send_token_first(outputs, sending.new_frames);
+                }
+            }
+            None => self.keep_token(outputs),
+        }
+    }
+
+    /// Sends the queued messages with the token, if it waits here. The token then goes on, unless it may rest again.
+    pub(super) fn continue_visit(&mut self, mut afterwards: Afterwards, outputs: &mut Outputs) {
+        let Some(mut token) = self.hold.take(self.env.now) else { return };
+
+        self.outbox.flush(usize::MAX);
+        self.policy.expire(self.env.now);
+        let backlog = self.ordering.backlog(&self.outbox);
+        let allowed = self.policy.allowance(&token, backlog, self.membership.view(), &self.env);
+        let sent = self.send_new_frames(&mut token, allowed, self.policy.sent(), outputs);
+
+        self.hold.on_sent(sent, &mut token, &self.env);
+        if sent > 0 {
+            self.ordering.update_aru(&mut token, &self.env);
+        }
+
+        // Both a further share of the window and a safe message need another rotation.
+        if !self.policy.has_spare_share(&self.outbox, &self.env) || self.ordering.awaits_safe() {
+            afterwards = Afterwards::Forward;
+        }
+        match self.hold.keep_resting(token, afterwards, &self.env) {
+            Some(token) => self.forward_token(&token, outputs),
+            None => self.keep_token(outputs),
+        }
+    }
+
+    /// Sends the token to the successor, after the relayed frames that are still buffered.
+    pub(super) fn forward_token(&mut self, token: &Token, outputs: &mut Outputs) {
+        self.ordering.forwarder.flush(&self.env, outputs);
+        let members = self.membership.view().members;
+        self.sender.forward(token, members, self.activity(), &self.env, outputs);
+    }
+
+    /// The token waits here. The buffered frames must not wait with it, and no token is left to retransmit.
+    fn keep_token(&mut self, outputs: &mut Outputs) {
+        self.ordering.forwarder.flush(&self.env, outputs);
+        self.sender.stop();
+    }
+}
