@@ -79,6 +79,11 @@ impl Control {
         result
     }
 
+    /// Tells the services, and so their clients, about changes that the node has made to the maps directly.
+    pub fn propagate_changes(&mut self, shared: &mut Shared) {
+        self.call(shared, |_, _| ());
+    }
+
     /// Stores the new list of links. A large ring reports hundreds of state changes as it starts, so if only the states
     /// of peers' links have changed, only the statistics keys of those links are updated.
     pub fn set_links(&mut self, links: Vec<Link>, shared: &mut Shared) {

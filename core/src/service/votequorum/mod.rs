@@ -82,6 +82,8 @@ pub struct Votequorum {
     reported: bool,
     /// When `last_man_standing_window` expires.
     lms_window_end: Option<Instant>,
+    /// If the last delivered message was an `EndWithholding`, the ring that it names.
+    ended_withholding: Option<u32>,
 }
 
 impl Votequorum {
@@ -94,7 +96,14 @@ impl Votequorum {
             counter: Counter::default(),
             reported: false,
             lms_window_end: None,
+            ended_withholding: None,
         }
+    }
+
+    /// If the message that was just delivered lets a ring stop withholding quorum, returns the low 32 bits of that
+    /// ring's sequence number.
+    pub fn take_ended_withholding(&mut self) -> Option<u32> {
+        self.ended_withholding.take()
     }
 
     /// Describes which sets of nodes could be quorate, given the votes and options of the current ring.
@@ -371,7 +380,11 @@ impl ControlService for Votequorum {
         message: &Incoming<'_>,
         context: &mut Context<'_>,
     ) -> Result<(), DecodeError> {
+        self.ended_withholding = None;
         if let Some(message) = Message::decode(message.function, message.bytes, message.order)? {
+            if let Message::EndWithholding { ring, .. } = message {
+                self.ended_withholding = Some(ring);
+            }
             if self.enabled {
                 self.route(origin, &message, context);
             }

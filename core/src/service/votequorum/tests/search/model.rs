@@ -113,7 +113,8 @@ impl Host {
 
     pub fn fingerprint(&self) -> u64 {
         // The patterns have no `..`, so that a new field causes a compile error until it is handled here.
-        let Votequorum { enabled: _, state, ballot, counter, reported, lms_window_end } = &self.service;
+        let Votequorum { enabled: _, state, ballot, counter, reported, lms_window_end, ended_withholding: _ } =
+            &self.service;
         let LocalState {
             options: _,
             subscribers: _,
