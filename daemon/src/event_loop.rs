@@ -1,29 +1,49 @@
 //! The main event loop. It owns all protocol state, and connects the node (the protocol core, which does no I/O) to
 //! clients, the network, timers and signals.
 //!
-//! A client is *active* while the loop polls its request queue directly; an inactive client must wake the loop through
-//! its descriptor. Each iteration serves a bounded number of requests from every active client, processes the frames
-//! from other nodes, and then publishes the delivered events with at most one wake-up per client. Without work, the
-//! loop first spins briefly, for a time that adapts to how soon recent requests arrived. It then deactivates the
-//! clients and sleeps in epoll until a client, a frame, a signal or a timer wakes it.
+//! Each iteration ([`EventLoop::step`]) first does a bounded amount of work, and then decides how to go on:
 //!
-//! The submodules hold parts of the loop: `network` handles frames and transport events, `arrivals` new clients,
-//! `leaving` disconnected clients, `drain` the queued messages at a stop, `tasks` background tasks, `delays` scheduling
-//! pauses, `state` the statistics dump, and `sentinel` the child process that reports a crash or stall to the others.
+//! ```text
+//!  .-> serve the clients -> read the network -> run the timers
+//!  |                                                  |
+//!  +-- poll the descriptors, if that is due <-- yes --+  was there work?
+//!  |                                                  | no
+//!  +-- work has arrived <-------------------- spin for a moment
+//!  |                                                  | none has
+//!  '-- a descriptor or a timer <-- deactivate the clients and sleep in epoll
+//! ```
+//!
+//! A small type makes each decision on the way:
+//!
+//! | type | decides |
+//! |---|---|
+//! | [`ActiveClients`] | which clients are polled and in which order, and when one is deactivated |
+//! | [`PollSchedule`] | when a busy loop polls its descriptors |
+//! | [`SpinTime`] | for how long a loop without work spins |
+//! | [`Streaming`] | whether polling the clients less often would make them faster |
+//! | [`DutyCycle`] | when a real-time loop must give up its CPU |
+//! | [`Neighbour`] | whether a client needs the loop's CPU |
+//! | [`Delays`] | whether the process has been paused |
+//!
+//! This file has the iteration. The loop's work is in `clients`, `network`, `tasks` and `sentinel`, and its end in `stop`.
 
-mod arrivals;
+mod active;
+mod clients;
 mod clock;
 mod delays;
-mod drain;
 mod duty_cycle;
 mod iteration;
-mod leaving;
+mod key;
 mod neighbour;
 mod network;
 mod outputs;
+mod poll_schedule;
 mod run_dir;
 mod sentinel;
-mod state;
+mod spin_time;
+mod statistics;
+mod stop;
+mod streaming;
 mod tasks;
 mod throttle;
 
@@ -37,81 +57,57 @@ use evensong_core::input::Input;
 use evensong_core::map::Map;
 use evensong_core::node::Node;
 use evensong_core::output::LogLevel;
-use evensong_core::submit::Wait;
-use evensong_proto::ids::ClientId;
-use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent};
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 
+use self::active::ActiveClients;
+use self::clients::Leaving;
 use self::clock::Clock;
 use self::delays::Delays;
 use self::duty_cycle::DutyCycle;
-use self::leaving::Leaving;
+use self::key::Key;
 use self::neighbour::Neighbour;
+use self::network::Network;
 use self::outputs::Outputs;
+use self::poll_schedule::PollSchedule;
+use self::run_dir::RunDirWatch;
+use self::spin_time::SpinTime;
+use self::streaming::{Streaming, STREAM_POLL};
 use self::tasks::ReloadState;
 use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::{Effects, Stop};
 use crate::failures::{self, Operation};
 use crate::health::Guarded;
-use crate::history::{event, Record};
-use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
+use crate::ipc::{Acceptor, Listener, Now, Requests, Server, Submitted};
 use crate::log;
 use crate::net::Transport;
 use crate::process::RunDir;
 use crate::sentinel::Sentinel;
+use crate::stats;
 use crate::sys::scheduling::{cpu_time, is_real_time};
 use crate::sys::wait::epoll_wait;
 use crate::tasks::Tasks;
 use crate::watchdog::Watchdog;
-use network::Network;
 
-/// Most iterations ("turns") between two polls of the descriptors while the loop is busy.
-const TURNS_PER_POLL: u32 = 64;
-/// Longest time between two such polls. On a host that is starved of CPU, `TURNS_PER_POLL` iterations can take seconds,
-/// during which the transport's timers would not run.
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// Iterations without a request after which a client is deactivated.
-const IDLE_TURNS: u32 = 512;
 /// Longest sleep while a request waits for a slow reader, for service synchronization or for the token.
 const RETRY: Duration = Duration::from_millis(25);
 /// Longest sleep while clients are sending and another node has the token. The clients stay active during this sleep,
 /// so they send no wake-ups. None is needed: their messages cannot leave before the token arrives, and it usually
 /// arrives within this time. A wake-up for each message would cost both sides more than the message.
-const TOKEN_SOON: Duration = Duration::from_micros(500);
+const NAP: Duration = Duration::from_micros(500);
 /// Longest sleep while frames wait for the ring sequence number to be stored.
 const STORE_POLL: Duration = Duration::from_millis(1);
 /// The pause of an idle loop after a failed system call has left a descriptor ready. The loop would otherwise spin, at
 /// real-time priority.
 const FAILURE_PAUSE: Duration = Duration::from_millis(5);
-/// Most connections that one poll closes.
+/// Most connections that one poll closes, because closing a connection frees megabytes.
 const CLOSES_MAX: u64 = 8;
-/// Time for serving clients before the network and the timers get their turn, however many clients there are.
-const SERVE_BUDGET: Duration = Duration::from_millis(5);
 /// Most events taken from one epoll call.
 const EVENTS_MAX: usize = 64;
 /// How often a spinning loop polls its descriptors.
 const SPIN_POLL: Duration = Duration::from_micros(2);
-/// Least time between two polls of the request queue of a client that sends without a pause. Each poll takes the
-/// queue's cache lines away from the client's CPU.
-const STREAM_POLL: Duration = Duration::from_micros(2);
-/// Lower limit of the adaptive time for which the loop spins for the next request.
-const SPIN_MIN: Duration = Duration::from_micros(1);
-
-/// How long a shutdown waits for the services' leave messages to be delivered. The wait needs a limit because the ring
-/// may be broken.
-const LEAVE_MAX: Duration = Duration::from_secs(2);
-/// This and the following constants are epoll keys, unrelated to the Totem token.
-const TOKEN_LISTENER: u64 = 0;
-const TOKEN_SIGNALS: u64 = 1;
-const TOKEN_NET: u64 = 2;
-const TOKEN_TASKS: u64 = 3;
-const TOKEN_SENTINEL: u64 = 4;
-const TOKEN_CLOCK: u64 = 5;
-const TOKEN_RUN_DIR: u64 = 6;
-/// A client's key is this bit combined with its id.
-const TOKEN_CLIENT: u64 = 1 << 32;
 
 /// Services of the daemon process that the loop uses: logging, persistent state and the sentinel.
 pub trait Environment {
@@ -145,46 +141,47 @@ pub trait Environment {
 /// The event loop and the state that it owns.
 pub struct EventLoop<S: Environment> {
     node: Node,
+    outputs: Outputs,
+    env: S,
+    clock: Clock,
+
+    // Clients.
     ipc: Server,
     acceptor: Acceptor,
-    /// The number of epoll events since the start.
-    events_handled: u64,
-    signals: SignalFd,
+    requests: Requests,
+    active: ActiveClients,
+    leaving: Vec<Leaving>,
+    refusals: Throttle,
+    disconnects: Throttle,
+
+    /// The transport. A node that is configured without peers has none.
+    network: Option<Network>,
+
+    // Waiting.
     epoll: Epoll,
-    /// The active clients, each with its number of iterations since its last request.
-    active: Vec<(ClientId, u32)>,
-    /// Where in `active` the next iteration continues a pass (one round of serving the active clients) that exceeded
-    /// [`SERVE_BUDGET`].
-    resume_at: Option<usize>,
+    poll_schedule: PollSchedule,
+    spin_time: SpinTime,
+    streaming: Streaming,
+    duty_cycle: DutyCycle,
+    neighbour: Neighbour,
+    delays: Delays,
     /// Whether clients have sent requests since the loop last slept.
     had_requests: bool,
-    leaving: Vec<Leaving>,
-    network: Option<Network>,
-    requests: Requests,
-    outputs: Outputs,
+
+    // The process.
+    signals: SignalFd,
     tasks: Tasks,
     /// Whether a background task is reading the configuration for a reload.
     reading: ReloadState,
-    /// When to try again to restore the run directory.
-    restore_at: Option<Instant>,
-    delays: Delays,
-    env: S,
-    clock: Clock,
-    neighbour: Neighbour,
-    /// How long the next spin for work may last. `adapt_spin_time` adjusts it.
-    spin: Duration,
-    duty_cycle: DutyCycle,
-    /// Requests served in this iteration and in the previous one.
-    served: [u32; 2],
-    refusals: Throttle,
-    disconnects: Throttle,
-    /// The shutdown, once one has been requested.
-    stop: Option<Stop>,
+    run_dir: RunDirWatch,
     /// The watchdog, if configured. It gets keepalives only while the loop runs.
     watchdog: Option<Watchdog>,
     sentinel: Option<Sentinel>,
+    /// The shutdown, once one has been requested.
+    stop: Option<Stop>,
 }
 
+/// The start, and one iteration.
 impl<S: Environment> EventLoop<S> {
     /// Sets the loop up; clients can connect as soon as it runs. The first of the `listeners` is the native one.
     pub fn new(
@@ -198,50 +195,56 @@ impl<S: Environment> EventLoop<S> {
     ) -> io::Result<EventLoop<S>> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         let acceptor = Acceptor::new(listeners)?;
-        epoll.add(&acceptor, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_LISTENER))?;
-        epoll.add(&signals, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_SIGNALS))?;
+        epoll.add(&acceptor, Key::Listener.readable())?;
+        epoll.add(&signals, Key::Signals.readable())?;
         if let Some(net) = &net {
-            epoll.add(net, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_NET))?;
+            epoll.add(net, Key::Transport.readable())?;
         }
         let tasks = Tasks::new()?;
-        epoll.add(&tasks, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_TASKS))?;
+        epoll.add(&tasks, Key::Tasks.readable())?;
         let clock = Clock::new()?;
-        epoll.add(&clock, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_CLOCK))?;
-        let now = Instant::now();
+        epoll.add(&clock, Key::Clock.readable())?;
         Ok(EventLoop {
-            neighbour: Neighbour::default(),
-            spin: ipc.limits().spin_max,
-            duty_cycle: DutyCycle::new(now, cpu_time()),
-            served: [0; 2],
             node,
-            ipc,
-            acceptor,
-            events_handled: 0,
-            signals,
-            epoll,
-            active: Vec::new(),
-            resume_at: None,
-            had_requests: false,
-            leaving: Vec::new(),
-            network: net.map(Network::new),
-            requests: Requests::default(),
             outputs: Outputs::new(health),
-            tasks,
-            reading: ReloadState::default(),
-            restore_at: None,
-            delays: Delays::default(),
             env,
             clock,
+            spin_time: SpinTime::new(ipc.limits().spin_max),
+            ipc,
+            acceptor,
+            requests: Requests::default(),
+            active: ActiveClients::default(),
+            leaving: Vec::new(),
             refusals: Throttle::new(5, "connections were refused"),
             disconnects: Throttle::new(10, "connections were closed"),
-            stop: None,
+            network: net.map(Network::new),
+            epoll,
+            poll_schedule: PollSchedule::default(),
+            streaming: Streaming::default(),
+            duty_cycle: DutyCycle::new(Instant::now(), cpu_time()),
+            neighbour: Neighbour::default(),
+            delays: Delays::default(),
+            had_requests: false,
+            signals,
+            tasks,
+            reading: ReloadState::default(),
+            run_dir: RunDirWatch::default(),
             watchdog: None,
             sentinel: None,
+            stop: None,
         })
     }
 
     /// Runs until a signal or the node requests a shutdown, then leaves the ring cleanly. Returns the exit status.
     pub fn run(&mut self) -> io::Result<u8> {
+        self.start()?;
+        while self.stop.is_none() {
+            self.step()?;
+        }
+        self.finish()
+    }
+
+    fn start(&mut self) -> io::Result<()> {
         self.start_sentinel();
         self.tick_transport();
         self.input(Input::Start);
@@ -250,81 +253,122 @@ impl<S: Environment> EventLoop<S> {
         while self.env.ring_seq_is_pending() {
             std::thread::sleep(STORE_POLL);
         }
-        self.watch_run_dir()?;
+        run_dir::watch(self.env.run_dir(), &self.epoll)?;
         self.env.ready()?;
         self.watchdog = Watchdog::begin(self.node.map(), self.tasks.wakeup_fd());
-        let mut turns = (0, Instant::now());
-        while self.stop.is_none() {
-            self.step(&mut turns)?;
-        }
-        self.drain(&mut turns)?;
-        let status = self.stop.map_or(0, |stop| stop.status);
-        // Pacemaker's cts-lab waits for this line.
-        self.env.log(LogLevel::Notice, "SERV", "Unloading all Corosync service engines.");
-        self.input(Input::Leave);
-        let until = Instant::now() + LEAVE_MAX;
-        while !self.node.is_leave_delivered() && Instant::now() < until {
-            self.step(&mut turns)?;
-        }
-        self.log_undelivered();
-        // This input also sends the frames that announce that this node leaves the ring.
-        self.input(Input::Stop);
-        self.ipc.clients.flush();
-        // Only a clean exit disarms the watchdog. It stays armed if another node has killed this one.
-        if let Some(watchdog) = self.watchdog.take().filter(|_| status == 0) {
-            watchdog.disarm();
-        }
-        Ok(status)
+        Ok(())
     }
 
-    /// Runs one iteration, and then polls, spins or sleeps as needed. `turns` holds the number of iterations since the
-    /// last poll and the start time of the first of them.
-    fn step(&mut self, turns: &mut (u32, Instant)) -> io::Result<()> {
+    /// Runs one iteration: does the work that is there, and then polls, spins or sleeps as needed.
+    fn step(&mut self) -> io::Result<()> {
         let now = self.now();
+        self.begin_iteration(now);
+        let has_worked = self.work(now);
+        self.keep_duty_cycle(now.system);
+        self.let_stream_fill(now.system);
+
+        // An interrupted pass has taken as long as the loop may go without a poll.
+        let is_poll_due = self.poll_schedule.on_iteration(now.system) || self.active.is_pass_interrupted();
+        if has_worked && !is_poll_due {
+            return Ok(());
+        }
+        self.poll_schedule.restart();
+        if has_worked {
+            self.poll_descriptors(Some(Duration::ZERO))?;
+            return Ok(());
+        }
+        self.wait_for_work()
+    }
+
+    /// Tells the parts that watch the loop that it is running.
+    fn begin_iteration(&mut self, now: Now) {
         self.outputs.iterations.start(now.system);
         if let Some(sentinel) = &self.sentinel {
             sentinel.beat(self.clock.time_since_boot(now));
         }
-        let worked = self.turn(now);
-        self.pause(now.system);
-        *turns = (turns.0 + 1, if turns.0 == 0 { now.system } else { turns.1 });
-        let is_due = turns.0 >= TURNS_PER_POLL || now.system.saturating_duration_since(turns.1) >= POLL_INTERVAL;
-        if worked && !is_due && self.resume_at.is_none() {
-            return Ok(());
-        }
-        turns.0 = 0;
-        if worked {
-            return self.poll_descriptors(Some(Duration::ZERO));
-        }
-        if failures::take_may_spin() {
-            self.ipc.clients.wake_deferred();
-            self.outputs.iterations.stop(Instant::now());
-            std::thread::sleep(FAILURE_PAUSE);
-            self.outputs.iterations.start(Instant::now());
-        }
-        if !self.spin_for_work()? {
-            self.sleep()?;
-        }
-        Ok(())
+        self.streaming.start_iteration();
+        self.detect_pause(now.system);
     }
 
-    /// Pauses after the iteration that began at `start`, to stay within the real-time CPU limit and to avoid polling a
-    /// flooding client too often.
-    fn pause(&mut self, start: Instant) {
-        if let Some(pause) = self.duty_cycle.pause(start, cpu_time).filter(|_| is_real_time()) {
+    /// The work of one iteration. Returns whether there was any.
+    ///
+    /// Clients come first, so that their messages can leave with a token that is already waiting in the socket. The
+    /// node's timers come last, because a frame that has arrived in time must cancel its timeout.
+    fn work(&mut self, now: Now) -> bool {
+        let was_tick_due = self.is_tick_due(now);
+        self.ipc.tick(now);
+        self.route();
+
+        let first = self.active.begin_pass();
+        let had_requests = self.serve_pass(first, now);
+        // The frames that the requests have produced leave at once, and so does a token that was waiting here.
+        self.apply_effects();
+
+        let had_frames = self.receive_frames();
+
+        // A tick counts as work, because it may free space in the queue of messages that wait for the token.
+        let has_ticked = was_tick_due && self.is_tick_due(now);
+        if has_ticked {
+            self.input(Input::Tick);
+            self.ipc.clients.flush();
+        }
+
+        self.close_faulty_clients();
+        if self.outputs.health.is_due(now.system) {
+            self.review_health();
+        }
+
+        // A partial pass counts as work, because the clients that it has left out may have requests.
+        let was_pass_partial = first > 0 || self.active.is_pass_interrupted();
+        had_requests || had_frames || has_ticked || was_pass_partial
+    }
+
+    fn is_tick_due(&self, now: Now) -> bool {
+        self.node.next_deadline().is_some_and(|due| due <= now.core)
+    }
+
+    fn review_health(&mut self) {
+        let now = self.now();
+        self.outputs.router(&mut self.network).review(&mut self.node, &mut self.ipc, (now.system, now.core));
+        self.apply_effects();
+    }
+
+    /// Logs and records a pause of the process since the previous iteration. Without peers, a pause does no harm.
+    fn detect_pause(&mut self, now: Instant) {
+        if self.network.is_none() {
+            self.delays.suspend();
+            return;
+        }
+        let Some(pause) = self.delays.on_iteration(now, self.node.map()) else { return };
+        self.outputs.health.with(|health| health.on_pause(pause.length(), now));
+        self.env.log(LogLevel::Warning, "MAIN", &pause.warning());
+        self.env.log(LogLevel::Notice, "TOTEM", &pause.notice());
+        self.input(Input::Map(stats::pauses(self.delays.pauses())));
+    }
+
+    /// Gives up the CPU for a moment if the kernel would otherwise throttle the real-time loop.
+    fn keep_duty_cycle(&mut self, now: Instant) {
+        let Some(pause) = self.duty_cycle.pause(now, cpu_time) else { return };
+        if is_real_time() {
             self.ipc.clients.wake_deferred();
             std::thread::sleep(pause);
         }
-        // Clients count as streaming if each of the last two iterations served a request, and at least one of them
-        // served several. Polling is slowed only on a node that is alone, and not while a client needs this CPU.
-        let streaming = !self.served.contains(&0) && self.served != [1, 1];
-        if streaming && !self.node.builds_frames() && !self.neighbour.shares_cpu_with_client() {
-            while start.elapsed() < STREAM_POLL.min(self.ipc.limits().spin_max) {
-                std::hint::spin_loop();
-            }
-        }
     }
 
+    /// Stretches an iteration that `began` at this time, so that a streaming client is not polled too often. That helps
+    /// only on a node that is alone, and not while the client needs this CPU.
+    fn let_stream_fill(&mut self, began: Instant) {
+        if !self.streaming.is_evident() || self.node.builds_frames() || self.neighbour.shares_cpu_with_client() {
+            return;
+        }
+        while began.elapsed() < STREAM_POLL.min(self.ipc.limits().spin_max) {
+            std::hint::spin_loop();
+        }
+    }
+}
+
+/// Between the node and the rest of the daemon.
+impl<S: Environment> EventLoop<S> {
     fn now(&self) -> Now {
         self.clock.now()
     }
@@ -337,7 +381,8 @@ impl<S: Environment> EventLoop<S> {
         self.apply_effects();
     }
 
-    /// Routes outputs that carry no payload of a client.
+    /// Takes the node's outputs, which must carry no payload of a client. Replies and events go to the IPC server at
+    /// once, and the rest waits for [`EventLoop::apply_effects`].
     fn route(&mut self) {
         self.outputs.route(&mut self.node, &mut self.ipc, Submitted::default());
     }
@@ -354,258 +399,176 @@ impl<S: Environment> EventLoop<S> {
         }
         if let Some((reason, stop)) = effects.shutdown.take() {
             self.env.log(LogLevel::Notice, "MAIN", &format!("Shutting down: {reason}"));
-            self.shut_down(stop, format!("Stopping: {reason}"));
+            self.request_stop(stop, format!("Stopping: {reason}"));
         }
         self.start_tasks();
         if self.outputs.effects.sentinel.is_some() {
             self.update_sentinel();
         }
     }
+}
 
-    /// Requests a shutdown. A kill overrides a clean stop, but not the other way round.
-    fn shut_down(&mut self, stop: Stop, text: String) {
-        if self.stop.is_none() {
-            self.outputs.health.history().add(Record::new(event::STOP, text));
+/// Waiting for work.
+impl<S: Environment> EventLoop<S> {
+    fn wait_for_work(&mut self) -> io::Result<()> {
+        if failures::take_may_spin() {
+            self.pause_after_failure();
         }
-        self.stop = self.stop.filter(|earlier| !earlier.drains).or(Some(stop));
-    }
-
-    /// The work of one iteration: serves every active client once, then processes received frames. Returns whether
-    /// there was any work. Clients come first, so that their messages can leave with a token that is already waiting in
-    /// the socket.
-    fn turn(&mut self, now: Now) -> bool {
-        self.served = [0, self.served[0]];
-        self.detect_pause(now.system);
-        let due = self.tick_is_due(now);
-        self.ipc.tick(now);
-        self.route();
-        let first = self.resume_at.take().unwrap_or(0);
-        let mut worked = self.serve_from(first, now);
-        // Sends the frames that the requests produced, so that a held token moves on at once.
-        self.apply_effects();
-        worked |= self.receive_frames();
-        // A frame that has just arrived may have cancelled the timer, so it is checked again.
-        if due && self.tick_is_due(now) {
-            self.input(Input::Tick);
-            // The tick may have freed space in the queue of messages that wait for the token.
-            worked = true;
-            self.ipc.clients.flush();
-        }
-        self.close_marked();
-        if self.outputs.health.is_due(now.system) {
-            let now = self.now();
-            self.outputs.router(&mut self.network).review(&mut self.node, &mut self.ipc, (now.system, now.core));
-            self.apply_effects();
-        }
-        // A resumed pass counts as work, because it skipped the clients before `first`, which may have requests.
-        worked || first > 0 || self.resume_at.is_some()
-    }
-
-    /// Serves every active client once more, unless [`SERVE_BUDGET`] is used up. Returns whether any had a request.
-    fn serve_active(&mut self, now: Now) -> bool {
-        self.resume_at.is_none() && self.serve_from(0, now)
-    }
-
-    /// Continues a pass over the active clients at index `at`, and then serves the disconnected ones. Returns whether
-    /// any had a request, or the node wants another pass.
-    fn serve_from(&mut self, mut at: usize, now: Now) -> bool {
-        let (mut worked, mut paced) = (false, false);
-        self.ipc.load = Load { senders: self.active.len(), multi_node: self.node.builds_frames() };
-        while at < self.active.len() {
-            let (id, idle) = self.active[at];
-            let mut router = self.outputs.router(&mut self.network);
-            let served = self.requests.serve(id, &mut self.ipc, &mut self.node, &mut router, now);
-            self.ipc.clients.flush();
-            self.served[0] = self.served[0].saturating_add(served.requests);
-            let took = served.requests > 0;
-            worked |= took;
-            paced |= served.wait == Some(Wait::Paced);
-            // A client whose request is blocked is not idle, so its idle count is held at 1. A count of 0 marks a
-            // client that was served in this pass, for the sort below.
-            self.active[at].1 = if took {
-                0
-            } else if served.wait.is_some() {
-                1
-            } else {
-                idle + 1
-            };
-            if self.active[at].1 > IDLE_TURNS && self.ipc.deactivate(id) {
-                self.active.swap_remove(at);
-            } else {
-                at += 1;
-            }
-            if took && now.system.elapsed() > SERVE_BUDGET {
-                (self.resume_at, self.had_requests) = (Some(at), true);
-                return true;
+        if self.is_spin_worthwhile() {
+            let has_work = self.spin()?;
+            if has_work {
+                return Ok(());
             }
         }
-        worked |= self.serve_disconnected_clients();
-        if worked && paced {
-            // Flow control let only some senders through in this pass. The others go first in the next one.
-            self.active.sort_by_key(|(_, idle)| *idle == 0);
-        }
-        self.had_requests |= worked;
-        self.node.handle(Input::EndOfPass { active: self.active.len() }, now.core);
-        worked |= self.node.wants_pass();
-        self.route();
-        self.ipc.clients.flush();
-        worked
+        self.sleep()
     }
 
-    fn activate(&mut self, id: ClientId) {
-        let Some(client) = self.ipc.clients.get(id) else { return };
-        client.connection.resume();
-        if !client.active {
-            client.active = true;
-            self.active.push((id, 0));
-        }
+    fn pause_after_failure(&mut self) {
+        self.ipc.clients.wake_deferred();
+        self.outputs.iterations.stop(Instant::now());
+        std::thread::sleep(FAILURE_PAUSE);
+        self.outputs.iterations.start(Instant::now());
     }
 
-    /// Spins for up to `self.spin`, or longer while wake-ups of clients are deferred. Returns true if there is work. It
-    /// does not spin if no active client can send, or if a client needs this CPU. Nor does it spin while another node
-    /// has the token: the token takes longer than a spin to return, and other processes may need the CPU.
-    fn spin_for_work(&mut self) -> io::Result<bool> {
+    /// A spin can gain only if a client may send, has a CPU to do so, and its message would leave at once. A token that
+    /// is at another node takes longer than a spin to return, and other processes may need the CPU meanwhile.
+    fn is_spin_worthwhile(&mut self) -> bool {
+        self.has_unblocked_client() && self.node.has_token() && !self.neighbour.shares_cpu_with_client()
+    }
+
+    /// Spins for the [`SpinTime`], or longer while wake-ups of clients are deferred. Returns true if there is work.
+    fn spin(&mut self) -> io::Result<bool> {
         let start = Instant::now();
-        let limit = self.spin;
-        let (mut next_poll, handled) = (SPIN_POLL, self.events_handled);
-        let ready = |(id, _): &(ClientId, u32)| self.ipc.clients.get(*id).is_some_and(|client| client.wait.is_none());
-        if !self.active.iter().any(ready) || !self.node.has_token() || self.neighbour.shares_cpu_with_client() {
-            return Ok(false);
-        }
+        let mut next_poll = SPIN_POLL;
+        let mut events = 0;
         loop {
             for _ in 0..16 {
                 std::hint::spin_loop();
             }
-            if self.ipc.has_reports() || self.any_request_pending() || self.has_frames() {
-                self.spin = (limit * 2).min(self.ipc.limits().spin_max);
+            if self.ipc.has_reports() || self.has_pending_request() || self.poll_frames() {
+                self.spin_time.on_success(self.ipc.limits().spin_max);
                 return Ok(true);
             }
             let spun = start.elapsed();
             self.ipc.clients.poll_deferred(start + spun);
-            if spun >= limit && !self.ipc.clients.has_deferred() {
+            if spun >= self.spin_time.limit() && !self.ipc.clients.has_deferred() {
                 // An epoll event may leave work that only a full iteration does, such as closing a faulty connection.
-                return Ok(self.events_handled != handled);
+                return Ok(events > 0);
             }
             // A client may be waiting for the response to a wake-up that it sent through its socket.
             if spun >= next_poll {
-                self.poll_descriptors(Some(Duration::ZERO))?;
+                events += self.poll_descriptors(Some(Duration::ZERO))?;
                 next_poll = spun + SPIN_POLL;
             }
         }
     }
 
-    fn any_request_pending(&mut self) -> bool {
-        let clients = &mut self.ipc.clients;
-        self.active.iter().any(|(id, _)| {
-            clients.get(*id).is_some_and(|client| client.wait.is_none() && client.connection.has_request())
-        })
-    }
-
     /// Deactivates the clients, so that their next request wakes the loop, and sleeps. If they are sending and the
-    /// token is due soon, they stay active and the sleep is short (see `TOKEN_SOON`).
+    /// token is due soon, they stay active and the sleep is only a [`NAP`].
     fn sleep(&mut self) -> io::Result<()> {
         // Nothing checks the deferred wake-ups during the sleep, so they are sent first.
         self.ipc.clients.wake_deferred();
         let now = self.now();
-        let timers = [
-            self.node.next_deadline().map(|deadline| Duration::from_nanos(deadline.since(now.core).0)),
-            self.ipc.deadline().map(|due| due.saturating_duration_since(now.system)),
-        ];
-        if std::mem::take(&mut self.had_requests) && self.node.awaits_token() {
-            return self.poll_descriptors(timers.into_iter().flatten().chain([TOKEN_SOON]).min());
+        let next_timer = self.next_timer(now);
+
+        let had_requests = std::mem::take(&mut self.had_requests);
+        if had_requests && self.node.awaits_token() {
+            self.poll_descriptors(shortest([next_timer, Some(NAP)]))?;
+            return Ok(());
         }
-        // A client that cannot be deactivated either has a new request, which cancels the sleep (`awake`), or is
-        // blocked, which limits the sleep to `RETRY`.
-        let (mut awake, mut retry) = (false, !self.leaving.is_empty());
-        let mut at = 0;
-        while at < self.active.len() {
-            let id = self.active[at].0;
-            let wait = self.ipc.clients.get(id).and_then(|client| client.wait);
-            if self.ipc.deactivate(id) {
-                self.active.swap_remove(at);
-            } else {
-                awake |= wait.is_none();
-                retry |= wait.is_some();
-                at += 1;
-            }
+
+        self.deactivate_clients();
+        if self.has_unblocked_client() {
+            // A request has arrived just before its client could be deactivated, and no wake-up will announce it.
+            self.poll_descriptors(Some(Duration::ZERO))?;
+            return Ok(());
         }
-        if awake {
-            return self.poll_descriptors(Some(Duration::ZERO));
-        }
-        let waits = [
-            self.network.as_ref().and_then(|network| network.wait(now.system)),
-            self.longest_sleep(),
-            self.sentinel.as_ref().and_then(Sentinel::longest_sleep),
-            // The last iteration may have requested a shutdown, and a node without peers has no timer to end the sleep.
-            (retry || self.stop.is_some()).then_some(RETRY),
-            (!self.outputs.effects.outbox.is_empty()).then_some(STORE_POLL),
-            self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
-            self.restore_at.map(|due| due.saturating_duration_since(now.system)),
-            self.outputs.health.deadline().map(|due| due.saturating_duration_since(now.system)),
-        ];
-        self.poll_descriptors(waits.into_iter().chain(timers).flatten().min())?;
-        self.adapt_spin_time(now.system.elapsed());
+        let next_duty = self.next_duty(now.system);
+        self.poll_descriptors(shortest([next_timer, next_duty]))?;
+        self.spin_time.on_sleep(now.system.elapsed(), self.ipc.limits().spin_max);
         Ok(())
     }
 
-    /// Adapts the spin time. A sleep shorter than the longest allowed spin shows that spinning would have found the
-    /// request, so the spin grows; after a long sleep it shrinks. Adapting only to whether spins find work would not
-    /// suffice: once spins are short they all fail, even if each request arrives just after the spin has ended.
-    fn adapt_spin_time(&mut self, slept: Duration) {
-        let most = self.ipc.limits().spin_max;
-        self.spin = if slept < most { self.spin * 4 } else { self.spin / 2 }.clamp(SPIN_MIN.min(most), most);
+    /// The time until the next timer of the node or of the IPC server.
+    fn next_timer(&self, now: Now) -> Option<Duration> {
+        let node = self.node.next_deadline().map(|due| Duration::from_nanos(due.since(now.core).0));
+        let ipc = self.ipc.deadline().map(|due| due.saturating_duration_since(now.system));
+        shortest([node, ipc])
     }
 
-    /// Polls the descriptors for at most `wait` (`None`: without a limit), and handles their events.
-    fn poll_descriptors(&mut self, wait: Option<Duration>) -> io::Result<()> {
-        let mut events = [EpollEvent::empty(); EVENTS_MAX];
-        let sleep_start = (wait != Some(Duration::ZERO)).then(Instant::now);
-        if let Some(since) = sleep_start {
-            self.outputs.iterations.stop(since);
-        }
-        let count = match epoll_wait(&self.epoll, &mut events, wait) {
-            Ok(count) => count,
-            Err(nix::errno::Errno::EINTR) => 0,
-            Err(error) => return Err(error.into()),
-        };
-        if let Some(since) = sleep_start {
-            let now = Instant::now();
-            self.outputs.iterations.start(now);
-            let delay = (now - since).saturating_sub(wait.unwrap_or(Duration::MAX));
-            self.outputs.health.with(|health| health.on_wakeup(delay, now));
-        }
+    /// The time until any other part needs the loop. Only blocked clients are still active.
+    fn next_duty(&mut self, now: Instant) -> Option<Duration> {
+        let until = |due: Instant| due.saturating_duration_since(now);
+        let has_waiting_requests = self.active.len() > 0 || !self.leaving.is_empty();
+        // The last iteration may have requested a shutdown, and a node without peers has no timer to end the sleep.
+        let must_retry = has_waiting_requests || self.stop.is_some();
+        let has_waiting_frames = !self.outputs.effects.outbox.is_empty();
+        shortest([
+            self.network.as_ref().and_then(Network::deadline).map(until),
+            self.delays.plan_sleep(self.node.map()),
+            self.sentinel.as_ref().and_then(Sentinel::longest_sleep),
+            if must_retry { Some(RETRY) } else { None },
+            if has_waiting_frames { Some(STORE_POLL) } else { None },
+            self.acceptor.deadline().map(until),
+            self.run_dir.deadline().map(until),
+            self.outputs.health.deadline().map(until),
+        ])
+    }
+
+    /// Polls the descriptors for at most `wait` (`None`: without a limit), and handles their events. The timers of the
+    /// parts that own these descriptors run here too. Returns the number of events.
+    fn poll_descriptors(&mut self, wait: Option<Duration>) -> io::Result<usize> {
+        let mut buffer = [EpollEvent::empty(); EVENTS_MAX];
+        let count = self.wait_for_events(&mut buffer, wait)?;
+        let events = &buffer[..count];
+
         if let Some(network) = &mut self.network {
-            let only_clients =
-                count > 0 && count < EVENTS_MAX && events[..count].iter().all(|event| event.data() >= TOKEN_CLIENT);
-            network.quiet_at = only_clients.then(Instant::now);
+            // A full buffer may have left out an event of the transport.
+            let only_clients = events.iter().all(|event| matches!(Key::of(event), Key::Client(_)));
+            network.set_quiet(only_clients && count > 0 && count < EVENTS_MAX);
         }
-        self.events_handled += count as u64;
-        let closed = self.ipc.clients.stats().closed;
-        for event in &events[..count] {
-            let token = event.data();
-            match token {
-                TOKEN_LISTENER => self.accept_some(),
-                TOKEN_SIGNALS => self.take_signals(),
-                TOKEN_NET => self.on_transport_ready(),
-                TOKEN_TASKS => self.finish_tasks(),
-                TOKEN_SENTINEL => self.sentinel.iter_mut().for_each(Sentinel::on_hangup),
-                TOKEN_RUN_DIR => self.restore_run_dir(false),
-                TOKEN_CLOCK => self.clock.acknowledge(),
-                // Closing a connection frees megabytes. After `CLOSES_MAX` of them, further client events are skipped,
-                // and the next poll reports them again.
-                _ if self.ipc.clients.stats().closed >= closed + CLOSES_MAX => {}
-                token => self.on_client_ready(ClientId(token as u32)),
+        let closes_until = self.ipc.clients.stats().closed + CLOSES_MAX;
+        for event in events {
+            match Key::of(event) {
+                Key::Listener => self.accept_some(),
+                Key::Signals => self.take_signals(),
+                Key::Transport => self.on_transport_ready(),
+                Key::Tasks => self.finish_tasks(),
+                Key::Sentinel => self.on_sentinel_hangup(),
+                Key::RunDir => run_dir::on_change(self.env.run_dir(), &self.tasks),
+                Key::Clock => self.clock.acknowledge(),
+                Key::Client(id) => {
+                    // The next poll reports a skipped event again.
+                    if self.ipc.clients.stats().closed < closes_until {
+                        self.on_client_ready(id);
+                    }
+                }
             }
         }
+
         if self.acceptor.deadline().is_some_and(|due| due <= Instant::now()) {
             self.accept_some();
         }
-        if self.restore_at.take_if(|due| *due <= Instant::now()).is_some() {
-            self.restore_run_dir(true);
-        }
+        self.run_dir.retry_if_due(self.env.run_dir(), &self.tasks);
         self.tick_transport();
         self.update_sentinel();
-        Ok(())
+        Ok(count)
+    }
+
+    /// Fills `events` from epoll, and returns their number. A sleep does not count as part of the iteration, and the
+    /// diagnosis learns how late it has ended.
+    fn wait_for_events(&mut self, events: &mut [EpollEvent], wait: Option<Duration>) -> io::Result<usize> {
+        if wait == Some(Duration::ZERO) {
+            return poll(&self.epoll, events, wait);
+        }
+        let start = Instant::now();
+        self.outputs.iterations.stop(start);
+        let count = poll(&self.epoll, events, wait)?;
+        let end = Instant::now();
+        self.outputs.iterations.start(end);
+        let delay = (end - start).saturating_sub(wait.unwrap_or(Duration::MAX));
+        self.outputs.health.with(|health| health.on_wakeup(delay, end));
+        Ok(count)
     }
 
     fn take_signals(&mut self) {
@@ -613,35 +576,24 @@ impl<S: Environment> EventLoop<S> {
             match Signal::try_from(info.ssi_signo as i32) {
                 Ok(Signal::SIGHUP) => self.on_sighup(),
                 Ok(Signal::SIGUSR1 | Signal::SIGUSR2) => self.log_statistics(),
-                other => {
-                    let name = other.map_or("signal", Signal::as_str);
-                    let text = format!("Node was shut down by a signal ({name})");
-                    self.env.log(LogLevel::Notice, "MAIN", &text);
-                    self.shut_down(Stop { status: 0, drains: true }, format!("Stopping on {name}"));
-                }
+                other => self.stop_on_signal(other.map_or("signal", Signal::as_str)),
             }
         }
     }
+}
 
-    /// Handles SIGHUP: reopens the log files and reloads the configuration, on this node only.
-    fn on_sighup(&mut self) {
-        self.env.reopen_logs();
-        self.read_configuration();
-        if let Some(network) = &mut self.network {
-            network.net.refresh(Instant::now());
-        }
-    }
+/// The shortest of the waits that have a limit.
+#[inline]
+fn shortest<const N: usize>(waits: [Option<Duration>; N]) -> Option<Duration> {
+    waits.into_iter().flatten().min()
+}
 
-    fn on_client_ready(&mut self, id: ClientId) {
-        match self.ipc.clients.with(id, |client| Ok((client.connection.on_ready()?, client.connection.cpu()))) {
-            Some((Liveness::HungUp, _)) => self.gone(id),
-            Some((Liveness::Open, cpu)) => {
-                self.neighbour.on_wakeup_from(cpu);
-                self.ipc.poll_reader(id);
-                self.activate(id);
-            }
-            None => {}
-        }
+/// Waits for epoll events. A signal that interrupts the wait counts as a wait without events.
+fn poll(epoll: &Epoll, events: &mut [EpollEvent], wait: Option<Duration>) -> io::Result<usize> {
+    match epoll_wait(epoll, events, wait) {
+        Ok(count) => Ok(count),
+        Err(nix::errno::Errno::EINTR) => Ok(0),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -654,12 +606,15 @@ fn send_outbox<S: Environment>(effects: &mut Effects, network: &mut Option<Netwo
     if let Some(promises) = effects.promises.take() {
         env.store_promises(*promises);
     }
+    let Some(network) = network else {
+        effects.session.clear();
+        effects.outbox.clear();
+        return;
+    };
     for step in effects.session.drain(..) {
-        network.iter_mut().for_each(|network| network.net.step_session(step.clone()));
+        network.net.step_session(step);
     }
-    match network {
-        Some(_) if env.ring_seq_is_pending() => {}
-        Some(network) => network.send(&mut effects.outbox),
-        None => effects.outbox.clear(),
+    if !env.ring_seq_is_pending() {
+        network.send(&mut effects.outbox);
     }
 }

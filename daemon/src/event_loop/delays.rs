@@ -8,13 +8,10 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use evensong_core::input::Input;
-use evensong_core::output::LogLevel;
+use evensong_core::map::Map;
 use evensong_proto::Value;
 
-use super::{Environment, EventLoop};
-use crate::ipc::Now;
-use crate::stats::{self, Pause};
+use crate::stats::Pause;
 
 /// The number of pauses that `stats.schedmiss` keeps, as in corosync.
 const KEPT: usize = 10;
@@ -31,8 +28,72 @@ pub struct Delays {
     previous: Option<(Instant, Duration)>,
 }
 
+/// A pause that has just been detected.
+#[derive(Debug)]
+pub struct Detected {
+    /// When it ended, in milliseconds since 1970.
+    ended: u64,
+    length: Duration,
+    /// The shortest gap that counts as a pause.
+    threshold: Duration,
+}
+
+impl Detected {
+    pub fn length(&self) -> Duration {
+        self.length
+    }
+
+    /// Log monitors match this corosync message, so the wording must stay.
+    pub fn warning(&self) -> String {
+        format!(
+            "Corosync main process was not scheduled (@{}) for {:.4} ms (threshold is {:.4} ms). \
+             Consider token timeout increase.",
+            self.ended,
+            self.length.as_secs_f64() * 1000.0,
+            self.threshold.as_secs_f64() * 1000.0
+        )
+    }
+
+    /// crm_report matches the wording of this second message.
+    pub fn notice(&self) -> String {
+        format!("Process pause detected for {} ms", self.length.as_millis())
+    }
+}
+
 impl Delays {
-    /// Starts an iteration. Returns the gap since the previous one, unless a planned sleep explains it.
+    /// Starts an iteration, and records a pause since the previous one. `map` has the token timeout.
+    #[inline]
+    pub fn on_iteration(&mut self, now: Instant, map: &Map) -> Option<Detected> {
+        let length = self.gap(now)?;
+        let threshold = token_timeout(map)? * 4 / 5;
+        if length <= threshold {
+            return None;
+        }
+        let ended = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
+        self.add(Pause { ended, length });
+        Some(Detected { ended, length, threshold })
+    }
+
+    /// Stops the detection until the next [`Delays::on_iteration`], so that the loop may sleep without a limit.
+    pub fn suspend(&mut self) {
+        self.previous = None;
+    }
+
+    /// Returns how long the loop may sleep: a third of the token timeout, which cannot be mistaken for a pause.
+    pub fn plan_sleep(&mut self, map: &Map) -> Option<Duration> {
+        let (previous, _) = self.previous?;
+        let longest = token_timeout(map)? / 3;
+        // A reload may shorten the token timeout before the next iteration, and this sleep could then look like a
+        // pause. So its planned length is stored for `Delays::gap`.
+        self.previous = Some((previous, longest));
+        Some(longest)
+    }
+
+    pub fn pauses(&self) -> &VecDeque<Pause> {
+        &self.pauses
+    }
+
+    /// Returns the gap since the previous iteration, unless a planned sleep explains it.
     fn gap(&mut self, now: Instant) -> Option<Duration> {
         let (previous, planned) = self.previous.replace((now, Duration::ZERO))?;
         Some(now - previous).filter(|gap| *gap > planned + NO_PAUSE)
@@ -49,51 +110,8 @@ impl Delays {
     }
 }
 
-impl<S: Environment> EventLoop<S> {
-    /// Whether the node's [`Input::Tick`] is due.
-    pub(super) fn tick_is_due(&self, now: Now) -> bool {
-        self.node.next_deadline().is_some_and(|due| due <= now.core)
-    }
-
-    fn token_timeout(&self) -> Option<Duration> {
-        self.node.map().get("runtime.config.totem.token").and_then(Value::as_u64).map(Duration::from_millis)
-    }
-
-    /// Returns how long the loop may sleep: a third of the token timeout, which cannot be mistaken for a pause.
-    pub(super) fn longest_sleep(&mut self) -> Option<Duration> {
-        let (previous, _) = self.delays.previous?;
-        let longest = self.token_timeout()? / 3;
-        // A reload may shorten the token timeout before the next iteration, and this sleep could then look like a
-        // pause. So its planned length is stored for `Delays::gap`.
-        self.delays.previous = Some((previous, longest));
-        Some(longest)
-    }
-
-    /// Logs and records a pause since the previous iteration.
-    pub(super) fn detect_pause(&mut self, now: Instant) {
-        if self.network.is_none() {
-            self.delays.previous = None;
-            return;
-        }
-        let Some(length) = self.delays.gap(now) else { return };
-        let Some(limit) = self.token_timeout().map(|token| token * 4 / 5).filter(|limit| length > *limit) else {
-            return;
-        };
-        let ended = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-        self.delays.add(Pause { ended, length });
-        self.outputs.health.with(|health| health.on_pause(length, now));
-        // Log monitors match this corosync message, so the wording must stay.
-        let text = format!(
-            "Corosync main process was not scheduled (@{ended}) for {:.4} ms (threshold is {:.4} ms). \
-             Consider token timeout increase.",
-            length.as_secs_f64() * 1000.0,
-            limit.as_secs_f64() * 1000.0
-        );
-        self.env.log(LogLevel::Warning, "MAIN", &text);
-        // crm_report matches the wording of this second message.
-        self.env.log(LogLevel::Notice, "TOTEM", &format!("Process pause detected for {} ms", length.as_millis()));
-        self.input(Input::Map(stats::pauses(&self.delays.pauses)));
-    }
+fn token_timeout(map: &Map) -> Option<Duration> {
+    map.get("runtime.config.totem.token").and_then(Value::as_u64).map(Duration::from_millis)
 }
 
 #[cfg(test)]

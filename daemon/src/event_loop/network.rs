@@ -1,6 +1,7 @@
 //! The part of the event loop that drives the transport: passes received frames to the node, and handles the
-//! transport's timers and events. Frames are handled in runs: a `Run` is a buffer of consecutive frames of one size.
+//! transport's timers and events. Frames are handled in batches: a `Run` is a buffer of consecutive frames of one size.
 
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use evensong_core::flow::ends_with_token;
@@ -16,7 +17,7 @@ use crate::net::{Event, OffloadGuard, Outbox, Transport};
 use crate::stats;
 
 /// Most reads from the sockets in one iteration; clients wait meanwhile.
-const READS_PER_TURN: usize = 4;
+const READS_MAX: usize = 4;
 
 /// How long an iteration may process received frames before it goes on to the timers. That work can take long if the
 /// frames have many local recipients. The limit applies only once the IPC server has used up its own time for copying
@@ -36,11 +37,11 @@ pub struct Network {
     /// The transport.
     pub net: Box<dyn Transport>,
     offload: OffloadGuard,
-    runs: Vec<Run>,
+    runs: VecDeque<Run>,
     /// Whether the last read left more datagrams in the sockets.
     more: bool,
     /// The time of the last poll, if it found only clients ready. See `QUIET_FOR`.
-    pub quiet_at: Option<Instant>,
+    quiet_at: Option<Instant>,
     /// The flight recorder's counters for received frames.
     arrived: Traffic,
     /// The flight recorder's counters for sent frames.
@@ -51,7 +52,15 @@ impl Network {
     /// Wraps a transport.
     pub fn new(net: Box<dyn Transport>) -> Network {
         let (arrived, sent) = (Traffic::default(), Traffic::default());
-        Network { net, offload: OffloadGuard::default(), runs: Vec::new(), more: false, quiet_at: None, arrived, sent }
+        Network {
+            net,
+            offload: OffloadGuard::default(),
+            runs: VecDeque::new(),
+            more: false,
+            quiet_at: None,
+            arrived,
+            sent,
+        }
     }
 
     /// Sends all frames in `outbox` and empties it.
@@ -70,87 +79,120 @@ impl Network {
     }
 
     fn receive(&mut self) {
-        self.more = self.net.receive(&mut self.runs);
-        if !self.runs.is_empty() {
+        // Both conversions keep the buffer.
+        let mut runs = Vec::from(std::mem::take(&mut self.runs));
+        self.more = self.net.receive(&mut runs);
+        if !runs.is_empty() {
             let now = Instant::now();
-            self.runs.iter().for_each(|run| self.offload.receive(run, now));
+            for run in &runs {
+                self.offload.receive(run, now);
+            }
         }
+        self.runs = VecDeque::from(runs);
     }
 
     fn poll_event(&mut self) -> Option<Event> {
         self.net.poll_event().or_else(|| self.offload.poll_event())
     }
 
-    /// The time until the transport's next timer.
-    pub fn wait(&self, now: Instant) -> Option<Duration> {
-        self.net.deadline().map(|deadline| deadline.saturating_duration_since(now))
+    /// When the transport's next timer is due.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.net.deadline()
+    }
+
+    /// Records whether a poll has just shown that the sockets are empty. See `QUIET_FOR`.
+    pub fn set_quiet(&mut self, is_quiet: bool) {
+        self.quiet_at = if is_quiet { Some(Instant::now()) } else { None };
+    }
+
+    fn is_quiet(&self) -> bool {
+        self.quiet_at.is_some_and(|at| at.elapsed() < QUIET_FOR)
     }
 }
 
 impl<S: Environment> EventLoop<S> {
-    /// Passes received frames to the node. Returns whether there were any.
+    /// Reads the sockets, and passes the frames to the node. Returns whether there were any.
     pub(super) fn receive_frames(&mut self) -> bool {
-        let (mut received_any, mut start, mut late) = (false, None, false);
-        for read in 0..READS_PER_TURN {
-            // Reads again only if the last read left datagrams behind. Datagrams that arrive later wait for the next
-            // iteration.
-            let more = read == 0 || self.network.as_ref().is_some_and(|network| network.more);
-            if late || !more || !self.has_frames() {
+        let mut first_read = None;
+        for _ in 0..READS_MAX {
+            if !self.poll_frames() {
                 break;
             }
-            received_any = true;
             let now = self.now();
-            let Some(network) = &mut self.network else { break };
-            let (mut runs, start) = (std::mem::take(&mut network.runs), *start.get_or_insert(now.system));
-            let mut pending = runs.drain(..);
-            for run in &mut pending {
-                if let Some(network) = &mut self.network {
-                    run.frames().for_each(|frame| network.arrived.note(Direction::In, frame));
-                }
-                if let Some((node, sign)) = LivenessSign::of(run.frame(0)) {
-                    self.outputs.health.with(|health| health.on_sign(node, sign, now.system));
-                }
-                if ends_with_token(&run) {
-                    self.serve_before_token(now);
-                }
-                self.node.handle(Input::Packets { run }, now.core);
-                let (network, env) = (&mut self.network, &mut self.env);
-                let send = |effects: &mut Effects| send_outbox(effects, network, env);
-                self.outputs.route_sending(&mut self.node, &mut self.ipc, Submitted::default(), send);
-                late = self.ipc.is_over_budget() && start.elapsed() >= RECEIVE_BUDGET;
-                if late {
-                    break;
-                }
-            }
-            let rest: Vec<Run> = pending.collect();
-            runs.extend(rest);
-            // Other nodes wait for the token, so it is sent before local clients are woken.
-            self.apply_effects();
-            if let Some(network) = &mut self.network {
-                network.runs = runs;
+            let start = *first_read.get_or_insert(now.system);
+            let is_in_time = self.handle_frames(start, now);
+            // Datagrams that have arrived since the last read wait for the next iteration.
+            let has_more = self.network.as_ref().is_some_and(|network| network.more);
+            if !is_in_time || !has_more {
+                break;
             }
         }
-        if received_any {
+        let had_frames = first_read.is_some();
+        if had_frames {
             self.ipc.clients.flush();
         }
-        received_any
+        had_frames
+    }
+
+    /// Passes the buffered frames to the node. Returns false if the iteration has used up its [`RECEIVE_BUDGET`], which
+    /// counts from `start`. The remaining frames then stay buffered.
+    fn handle_frames(&mut self, start: Instant, now: Now) -> bool {
+        let Some(network) = &mut self.network else { return true };
+        let mut runs = std::mem::take(&mut network.runs);
+        let mut is_in_time = true;
+        while let Some(run) = runs.pop_front() {
+            self.handle_run(run, now);
+            if self.ipc.is_over_budget() && start.elapsed() >= RECEIVE_BUDGET {
+                is_in_time = false;
+                break;
+            }
+        }
+        // Other nodes wait for the token, so it is sent before local clients are woken.
+        self.apply_effects();
+        if let Some(network) = &mut self.network {
+            network.runs = runs;
+        }
+        is_in_time
+    }
+
+    /// Passes one batch of frames to the node, and routes the outputs.
+    #[inline]
+    fn handle_run(&mut self, run: Run, now: Now) {
+        if let Some(network) = &mut self.network {
+            for frame in run.frames() {
+                network.arrived.note(Direction::In, frame);
+            }
+        }
+        if let Some((node, sign)) = LivenessSign::of(run.frame(0)) {
+            self.outputs.health.with(|health| health.on_sign(node, sign, now.system));
+        }
+        if ends_with_token(&run) {
+            self.serve_before_token(now);
+        }
+        self.node.handle(Input::Packets { run }, now.core);
+        let send = |effects: &mut Effects| send_outbox(effects, &mut self.network, &mut self.env);
+        self.outputs.route_sending(&mut self.node, &mut self.ipc, Submitted::default(), send);
     }
 
     /// Serves the clients just before a received token is processed, so that their latest messages leave with this
-    /// token visit. Stops when a pass finds no work, or when the node's send queue is full.
+    /// token visit. Stops when a pass finds no work or runs out of time, or when the node's send queue is full.
     fn serve_before_token(&mut self, now: Now) {
         for _ in 0..PASSES_PER_TOKEN {
-            // At least one pass runs, because a full queue still accepts messages from clients that send little.
-            if !self.serve_active(now) || !self.node.has_room() {
-                break;
+            if self.active.is_pass_interrupted() {
+                return;
+            }
+            // The pass comes before the check, because a full queue still accepts messages of clients that send little.
+            let had_requests = self.serve_pass(0, now);
+            if !had_requests || !self.node.has_room() {
+                return;
             }
         }
     }
 
-    /// Whether received frames are waiting. Reads the sockets if none are buffered, except during `QUIET_FOR`.
-    pub(super) fn has_frames(&mut self) -> bool {
+    /// Returns whether received frames are waiting. Reads the sockets if none are buffered, except during `QUIET_FOR`.
+    pub(super) fn poll_frames(&mut self) -> bool {
         let Some(network) = &mut self.network else { return false };
-        if network.runs.is_empty() && network.quiet_at.is_none_or(|at| at.elapsed() >= QUIET_FOR) {
+        if network.runs.is_empty() && !network.is_quiet() {
             network.quiet_at = None;
             network.net.set_members(self.node.members());
             network.receive();

@@ -157,7 +157,10 @@ impl RequestRouter<'_> {
 
     /// Resets knet's counters if a client has asked for that.
     pub fn apply_clear(&mut self) {
-        if let (true, Some(network)) = (std::mem::take(&mut self.outputs.effects.clear_knet), &mut self.network) {
+        if !std::mem::take(&mut self.outputs.effects.clear_knet) {
+            return;
+        }
+        if let Some(network) = &mut self.network {
             network.net.clear_knet_stats();
         }
     }

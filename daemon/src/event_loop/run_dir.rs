@@ -6,34 +6,63 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use evensong_core::output::LogLevel;
-use nix::sys::epoll::{EpollEvent, EpollFlags};
+use nix::sys::epoll::{Epoll, EpollFlags};
 
-use super::{Environment, EventLoop, TOKEN_RUN_DIR};
+use super::key::Key;
+use super::Environment;
 use crate::failures::{self, Operation};
-use crate::tasks::Task;
+use crate::ipc::Acceptor;
+use crate::process::RunDir;
+use crate::tasks::{Task, Tasks};
 
 /// The pause after a failed attempt.
 const RETRY: Duration = Duration::from_secs(2);
 
-impl<S: Environment> EventLoop<S> {
-    /// Watches for the next deletion. The registration is one-shot, so that only one restore task runs at a time.
-    pub(super) fn watch_run_dir(&self) -> io::Result<()> {
-        let Some(changes) = self.env.run_dir().changes() else { return Ok(()) };
-        let mut event = EpollEvent::new(EpollFlags::EPOLLIN | EpollFlags::EPOLLONESHOT, TOKEN_RUN_DIR);
-        Ok(self.epoll.modify(changes, &mut event).or_else(|_| self.epoll.add(changes, event))?)
+/// Watches for the next deletion. The registration is one-shot, so that only one restore task runs at a time.
+pub fn watch(dir: &RunDir, epoll: &Epoll) -> io::Result<()> {
+    let Some(changes) = dir.changes() else { return Ok(()) };
+    let mut event = Key::RunDir.event(EpollFlags::EPOLLIN | EpollFlags::EPOLLONESHOT);
+    Ok(epoll.modify(changes, &mut event).or_else(|_| epoll.add(changes, event))?)
+}
+
+/// Starts the task that restores the directory if it was deleted.
+pub fn on_change(dir: &Arc<RunDir>, tasks: &Tasks) {
+    tasks.begin(Task::RestoreRunDir { dir: Arc::clone(dir), has_failed: false });
+}
+
+/// Follows the attempts to restore the run directory.
+#[derive(Debug, Default)]
+pub struct RunDirWatch {
+    /// When to try again after a failed attempt.
+    retry_at: Option<Instant>,
+}
+
+impl RunDirWatch {
+    pub fn deadline(&self) -> Option<Instant> {
+        self.retry_at
     }
 
-    pub(super) fn restore_run_dir(&self, has_failed: bool) {
-        self.tasks.begin(Task::RestoreRunDir { dir: Arc::clone(self.env.run_dir()), has_failed });
+    pub fn retry_if_due(&mut self, dir: &Arc<RunDir>, tasks: &Tasks) {
+        if self.retry_at.is_some_and(|due| due <= Instant::now()) {
+            self.retry_at = None;
+            tasks.begin(Task::RestoreRunDir { dir: Arc::clone(dir), has_failed: true });
+        }
     }
 
-    pub(super) fn on_run_dir_restored(&mut self, result: io::Result<Option<UnixListener>>) {
-        let path = self.env.run_dir().socket_path();
-        let replaced = result.and_then(|socket| socket.map(|socket| self.acceptor.replace_first(socket)).transpose());
-        match replaced.and_then(|replaced| self.watch_run_dir().map(|()| replaced)) {
+    /// Handles the `result` of the restore task, which has a new socket if the old one was deleted.
+    pub fn on_restored(
+        &mut self,
+        result: io::Result<Option<UnixListener>>,
+        acceptor: &mut Acceptor,
+        epoll: &Epoll,
+        env: &mut impl Environment,
+    ) {
+        let path = env.run_dir().socket_path();
+        let replaced = result.and_then(|socket| socket.map(|socket| acceptor.replace_first(socket)).transpose());
+        match replaced.and_then(|replaced| watch(env.run_dir(), epoll).map(|()| replaced)) {
             Ok(None) => {}
             Ok(Some(())) => {
-                self.env.log(LogLevel::Warning, "IPC", &format!("{} was deleted, and is restored", path.display()));
+                env.log(LogLevel::Warning, "IPC", &format!("{} was deleted, and is restored", path.display()));
             }
             Err(error) => {
                 let text = format!(
@@ -41,10 +70,11 @@ impl<S: Environment> EventLoop<S> {
                     path.display()
                 );
                 if failures::record(Operation::RunDir, &error) {
-                    self.env.log(LogLevel::Error, "IPC", &text);
+                    env.log(LogLevel::Error, "IPC", &text);
                 }
                 // A missing parent directory belonged to a sandbox or a test that is over.
-                self.restore_at = (error.kind() != io::ErrorKind::NotFound).then(|| Instant::now() + RETRY);
+                let is_over = error.kind() == io::ErrorKind::NotFound;
+                self.retry_at = if is_over { None } else { Some(Instant::now() + RETRY) };
             }
         }
     }

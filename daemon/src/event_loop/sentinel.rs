@@ -3,9 +3,10 @@
 
 use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
-use nix::sys::epoll::{EpollEvent, EpollFlags};
+use nix::sys::epoll::EpollFlags;
 
-use super::{Environment, EventLoop, TOKEN_SENTINEL};
+use super::key::Key;
+use super::{Environment, EventLoop};
 use crate::stats;
 
 const CONSEQUENCE: &str = "Other nodes will notice a crash of this daemon only after the failure timeout";
@@ -18,7 +19,7 @@ impl<S: Environment> EventLoop<S> {
             return;
         }
         let started = self.env.start_sentinel(self.node.id().0).and_then(|sentinel| {
-            self.epoll.add(&sentinel, EpollEvent::new(EpollFlags::EPOLLONESHOT, TOKEN_SENTINEL))?;
+            self.epoll.add(&sentinel, Key::Sentinel.event(EpollFlags::EPOLLONESHOT))?;
             Ok(sentinel)
         });
         match started {
@@ -35,6 +36,12 @@ impl<S: Environment> EventLoop<S> {
     pub(super) fn outdate_sentinel(&mut self) {
         if let Some(sentinel) = &mut self.sentinel {
             sentinel.transport_changed();
+        }
+    }
+
+    pub(super) fn on_sentinel_hangup(&mut self) {
+        if let Some(sentinel) = &mut self.sentinel {
+            sentinel.on_hangup();
         }
     }
 

@@ -5,10 +5,10 @@ use std::time::Instant;
 
 use evensong_core::input::{Input, Reload};
 use evensong_core::output::{LogLevel, RuntimeSetting, Salt};
-use nix::sys::epoll::{EpollEvent, EpollFlags};
 
+use super::key::Key;
 use super::network::Network;
-use super::{Environment, EventLoop, TOKEN_NET};
+use super::{statistics, Environment, EventLoop};
 use crate::config::{self, DaemonConfig};
 use crate::failures::Operation;
 use crate::health::{Health, Setup};
@@ -94,9 +94,27 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
+    /// Logs one line each for the ring, the transport and IPC.
+    pub(super) fn log_statistics(&mut self) {
+        self.env.log(LogLevel::Notice, "TOTEM", &statistics::ring_summary(&self.node));
+        if let Some(network) = &self.network {
+            self.env.log(LogLevel::Notice, "TOTEM", &statistics::transport_summary(network.net.as_ref()));
+        }
+        self.env.log(LogLevel::Notice, "MAIN", &statistics::client_summary(&self.ipc));
+    }
+
+    /// Handles SIGHUP: reopens the log files and reloads the configuration, on this node only.
+    pub(super) fn on_sighup(&mut self) {
+        self.env.reopen_logs();
+        self.read_configuration();
+        if let Some(network) = &mut self.network {
+            network.net.refresh(Instant::now());
+        }
+    }
+
     /// Starts a reload, or schedules another one if a reload is running. Only one runs at a time: a slow one could
     /// otherwise finish after a later one, and restore the file's previous contents.
-    pub(super) fn read_configuration(&mut self) {
+    fn read_configuration(&mut self) {
         match self.reading {
             ReloadState::None => {
                 self.set_reading(ReloadState::Once);
@@ -141,7 +159,9 @@ impl<S: Environment> EventLoop<S> {
                     let path = path.map(|path| path.to_string_lossy().into_owned()).unwrap_or_default();
                     self.input(Input::Dumped { ticket, path });
                 }
-                TaskResult::RunDirRestored(result) => self.on_run_dir_restored(result),
+                TaskResult::RunDirRestored(result) => {
+                    self.run_dir.on_restored(result, &mut self.acceptor, &self.epoll, &mut self.env)
+                }
                 TaskResult::LogsReopened(ticket, done) => self.input(Input::LogsReopened { ticket, done }),
             }
         }
@@ -161,7 +181,7 @@ impl<S: Environment> EventLoop<S> {
             let done = match &mut self.network {
                 Some(network) => network.net.reconfigure(net, now),
                 None => net::open(self.node.id(), net, now).and_then(|net| {
-                    self.epoll.add(&net, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_NET))?;
+                    self.epoll.add(&net, Key::Transport.readable())?;
                     self.network = Some(Network::new(net));
                     Ok(())
                 }),

@@ -45,7 +45,7 @@ pub use fault::Fault;
 pub use foreign::ForeignIpc;
 pub use listener::{Gate, Listener, Progress};
 pub use reassembly::Fragment;
-pub use requests::Requests;
+pub use requests::{Requests, Served};
 pub use router::Router;
 pub use server::{Now, Server};
 pub use stats::{ClientStats, Stats};
