@@ -262,8 +262,8 @@ impl Membership {
     /// how long a removed node must wait to be readmitted (its probation, see `budget`).
     fn update_protection(&mut self) {
         let is_majority = self.members.len() > 1 && self.rule.is_majority(self.members.iter().copied());
-        self.admission.is_protected = self.negotiation.is_leased && is_majority;
-        self.peers.is_strict = self.admission.is_protected && !self.rule.lacks_quorum();
+        self.admission.set_protected(self.negotiation.is_leased && is_majority);
+        self.peers.is_strict = self.admission.is_protected() && !self.rule.lacks_quorum();
     }
 
     /// Returns true once when this node must announce that the ring has withheld quorum for long enough. The first

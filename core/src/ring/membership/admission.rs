@@ -42,32 +42,74 @@ pub struct Merge {
     deadline: Option<Instant>,
 }
 
+/// What kind of ring this daemon is on, as far as admission is concerned.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Footing {
+    /// This daemon has not yet been on a ring with other nodes.
+    #[default]
+    NeverMerged,
+    /// This daemon has been on a ring with other nodes, but its present ring is not protected.
+    Unprotected,
+    /// This node's ring is leased, has several members and holds a majority of the votes.
+    Protected,
+}
+
+/// The side on which this node takes part in a merge.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Role {
+    #[default]
+    Host,
+    Guest,
+}
+
+/// The merges that were tried since the last ring was installed. The two flags are independent of each other: a merge
+/// can fail before or after the last try, and the last try may find no candidate to merge with.
+#[derive(Debug, Default)]
+pub struct Attempts {
+    /// This node's role in the last merge that began, or `Role::Host` if none has begun.
+    pub role: Role,
+    /// Whether a merge has been abandoned.
+    has_failed: bool,
+    /// Whether a `rescue` has had its last try, or must not have it.
+    pub has_had_last_try: bool,
+}
+
 /// This node's admission state, both as a member of a host ring and as a candidate.
 #[derive(Debug, Default)]
 pub struct Admission {
     pub merge: Option<Merge>,
     /// Expires when the next status requests to foreign nodes are due.
     pub timer: Timer,
-    /// Whether this node's ring is leased, has several members and holds a majority of the votes.
-    pub is_protected: bool,
-    /// Whether this node was a guest of the last merge that began since its ring was installed.
-    pub is_guest: bool,
+    footing: Footing,
+    pub attempts: Attempts,
     /// The ring that another member has proposed without a `reprieve`. This node then grants none for that ring.
     demanded: Vec<NodeId>,
-    /// Whether a merge has been abandoned since the last ring was installed.
-    has_failed: bool,
-    /// Whether a `rescue` has had its last try since then, or must not have it.
-    pub has_had_last_try: bool,
-    /// Whether this daemon has been on a ring with other nodes.
-    has_merged: bool,
     pub discovery: Discovery,
     pub reunion: Reunion,
     /// The `config_version` that a foreign ring with a majority has reported, if it is higher than this daemon's own.
-    /// It is recorded only while `has_merged` is false.
+    /// It is recorded only in the state `Footing::NeverMerged`.
     pub newer_config: Option<u64>,
 }
 
 impl Admission {
+    /// Whether this node's ring is leased, has several members and holds a majority of the votes.
+    pub fn is_protected(&self) -> bool {
+        self.footing == Footing::Protected
+    }
+
+    pub fn set_protected(&mut self, is_protected: bool) {
+        if is_protected {
+            self.footing = Footing::Protected;
+        } else if self.footing == Footing::Protected {
+            self.footing = Footing::Unprotected;
+        }
+    }
+
+    /// Whether this daemon has been on a ring with other nodes.
+    fn has_merged(&self) -> bool {
+        self.footing != Footing::NeverMerged
+    }
+
     /// Whether a merged ring that includes `node` is being formed.
     pub fn is_merging(&self, node: NodeId) -> bool {
         self.merge.as_ref().is_some_and(|merge| merge.members.contains(&node))
@@ -83,21 +125,26 @@ impl Admission {
     }
 
     pub fn on_install(&mut self, members: &[NodeId]) {
-        (self.merge, self.is_guest, self.has_merged) = (None, false, self.has_merged || members.len() > 1);
-        (self.demanded, self.has_failed, self.has_had_last_try) = Default::default();
+        self.merge = None;
+        self.attempts = Attempts::default();
+        self.demanded = Vec::new();
+        if members.len() > 1 && self.footing == Footing::NeverMerged {
+            self.footing = Footing::Unprotected;
+        }
     }
 
     /// Asserts the invariants. `members` are those of the installed ring.
     pub fn check(&self, state: &State, members: &[NodeId], me: NodeId) {
-        if self.is_protected {
+        if self.is_protected() {
             assert!(members.len() > 1, "a ring of one is not protected");
         }
         if members.len() > 1 {
-            assert!(self.has_merged);
+            assert!(self.has_merged());
         }
         if state.is_operational() {
             assert!(self.merge.is_none(), "a merge begins by ending the ring");
-            assert!(!self.has_failed && !self.has_had_last_try, "each membership change gets its own attempts");
+            assert!(!self.attempts.has_failed, "each membership change gets its own attempts");
+            assert!(!self.attempts.has_had_last_try, "each membership change gets its own last try");
         }
         let Some(merge) = &self.merge else { return };
         assert!(merge.members.is_sorted() && merge.members.contains(&me) && merge.members.contains(&merge.proposer));

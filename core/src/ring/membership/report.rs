@@ -80,7 +80,7 @@ impl Membership {
     /// several members and a majority of the votes. Other rings impose only a short probation.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let (nodes, times): (Vec<NodeId>, Vec<Span>) = self.peers.on_probation(now).into_iter().unzip();
-        let remaining = times.into_iter().max().filter(|_| self.admission.is_protected);
+        let remaining = times.into_iter().max().filter(|_| self.admission.is_protected());
         let own = self.peers.iter().map(|(_, peer)| peer.candidacy.imposed(now)).max().filter(|it| *it > Span::ZERO);
         let probation = remaining.map(|remaining| Fault::Probation { nodes, remaining });
         self.peers
@@ -97,7 +97,7 @@ impl Membership {
             let (stalls, stalled) = self.peers[node].budget.charges(now);
             (stalls > 0).then_some(Standing { node, stalls, stalled, probation: Span(0) })
         });
-        let waiting = self.peers.on_probation(now).into_iter().filter(|_| self.admission.is_protected);
+        let waiting = self.peers.on_probation(now).into_iter().filter(|_| self.admission.is_protected());
         charged.chain(waiting.map(|(node, probation)| Standing { node, probation, ..Standing::default() })).collect()
     }
 

@@ -10,6 +10,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::admission::candidacy::{INTEREST, PERIOD};
 use super::admission::rescue::Occasion;
+use super::admission::Role;
 use super::cause::Cause;
 use super::contact::exchange::Receipt;
 use super::lease::{LaterRing, Member};
@@ -233,7 +234,7 @@ impl Membership {
     pub(super) fn check_members(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let is_closed = self.is_closed();
         let Membership { rule, peers, state, round, members, .. } = self;
-        let (hosts, high) = ((!self.admission.is_guest).then_some(&members[..]), call.high);
+        let (hosts, high) = ((self.admission.attempts.role == Role::Host).then_some(&members[..]), call.high);
         let mut scene =
             Scene { env: call.env, outputs: call.outputs, rule, peers, state, round, is_closed, high, hosts };
         let (poll, demand) = self.monitor.check(&mut scene);
@@ -305,7 +306,7 @@ impl Membership {
                 .collect()
         };
         let ring = self.members.iter().copied().filter(|node| self.shares_ring(*node));
-        let is_on_probation = self.admission.is_protected && !self.shares_ring(to);
+        let is_on_probation = self.admission.is_protected() && !self.shares_ring(to);
         let probation = if is_on_probation { self.peers.probation_left(to, now) } else { Span::ZERO };
         let status = Status {
             flags: flags | self.monitor.flags(&self.state, now),

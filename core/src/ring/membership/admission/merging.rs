@@ -11,7 +11,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::candidacy::{Rank, GAP, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
 use super::rescue::Occasion;
-use super::Merge;
+use super::{Merge, Role};
 use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
@@ -34,7 +34,8 @@ const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 impl Membership {
     /// The status flags that determine the rank of this node's ring.
     pub(in crate::ring) fn rank_flags(&self) -> u16 {
-        (flag::PROTECTED * u16::from(self.admission.is_protected)) | (flag::QUORATE * u16::from(self.rule.has_quorum()))
+        (flag::PROTECTED * u16::from(self.admission.is_protected()))
+            | (flag::QUORATE * u16::from(self.rule.has_quorum()))
     }
 
     pub(in crate::ring) fn rank(&self) -> Rank {
@@ -106,7 +107,7 @@ impl Membership {
     /// majority counts for that rule.
     fn compare_config(&mut self, node: NodeId, status: &Status, call: &mut Call<'_>) {
         let (own, theirs) = (call.env.config_version, status.config_version);
-        if status.flags & flag::PROTECTED != 0 && !self.admission.has_merged && (1..theirs).contains(&own) {
+        if status.flags & flag::PROTECTED != 0 && !self.admission.has_merged() && (1..theirs).contains(&own) {
             self.admission.newer_config = Some(theirs);
         } else if (1..own).contains(&theirs) {
             let detail = format!("its config_version is {theirs}, not {own}");
@@ -192,7 +193,7 @@ impl Membership {
         let rank = |node| if self.shares_ring(node) { Some(self.rank()) } else { self.peers[node].candidacy.rank(now) };
         let first_host = members.iter().copied().max_by_key(|node| (rank(*node), Reverse(*node)));
         let proposer = first_host.filter(|_| deadline.is_none()).unwrap_or(me);
-        self.admission.is_guest = !self.members.contains(&proposer);
+        self.admission.attempts.role = if self.members.contains(&proposer) { Role::Host } else { Role::Guest };
         self.admission.timer.set(now + PERIOD);
         self.admission.merge = Some(Merge { members, began: now, proposer, deadline });
     }
@@ -262,10 +263,11 @@ impl Membership {
     /// rejected or a classic daemon has turned the gather into a classic one.
     pub(in crate::ring) fn abort_merge(&mut self, env: &Env) {
         let Some(Merge { members, began, .. }) = self.admission.merge.take() else { return };
-        self.admission.has_failed = true;
+        self.admission.attempts.has_failed = true;
         // A member that has followed the merge drops the commit token of another ring until it gets this node's join.
         self.round.forget_joins();
-        let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
+        let blames =
+            self.admission.attempts.role == Role::Host && self.round.is_closed() && !self.monitor.leases.has_rejected();
         for node in Vec::from_iter(members.into_iter().filter(|node| !self.shares_ring(*node))) {
             let peer = self.peers.entry(node);
             peer.candidacy.start_over(blames);

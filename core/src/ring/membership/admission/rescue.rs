@@ -34,7 +34,7 @@ impl Membership {
         let mut settled = self.ring_with(&hosts, self.peers.select_at_once(&hosts, env.now), env);
         let mut unsettled = None;
         if occasion == Occasion::Consensus {
-            self.admission.has_had_last_try = true;
+            self.admission.attempts.has_had_last_try = true;
             // The last try also takes nodes that are in a membership change. They may have followed the other end of a
             // broken link, whose merge ends now that the members have chosen.
             let candidates = self.peers.select_reaching(&hosts, env.now);
@@ -53,8 +53,10 @@ impl Membership {
             Occasion::Rejection => self.is_losing_majority(me),
             _ if admission.merge.is_some() => false,
             Occasion::Answer(node) => self.reprieve(me, now).is_some() || self.can_replace(node),
-            Occasion::WaitEnded => self.is_losing_majority(me) && self.state == State::Gather && !admission.has_failed,
-            Occasion::Consensus => self.is_losing_majority(me) && !admission.has_had_last_try,
+            Occasion::WaitEnded => {
+                self.is_losing_majority(me) && self.state == State::Gather && !admission.attempts.has_failed
+            }
+            Occasion::Consensus => self.is_losing_majority(me) && !admission.attempts.has_had_last_try,
         }
     }
 
@@ -67,7 +69,7 @@ impl Membership {
     /// has worked with that node, and may not form without it if the link between two other members is broken.
     pub(super) fn can_replace(&self, node: NodeId) -> bool {
         let has_exited = self.monitor.leases.get(node).is_some_and(|member| member.has_exited());
-        has_exited && self.state == State::Gather && self.is_closed() && !self.admission.has_failed
+        has_exited && self.state == State::Gather && self.is_closed() && !self.admission.attempts.has_failed
     }
 
     /// The `hosts` and those `candidates` that are free to join them; `None` unless that ring could be quorate.

@@ -46,6 +46,7 @@ impl Membership {
     /// For how long a ring of these `members`, to which this node commits, must withhold quorum.
     pub(in crate::ring) fn reunion_wait(&mut self, members: &[NodeId], now: Instant) -> Span {
         let others = || members.iter().map(|node| &self.peers[*node].candidacy);
+        let is_protected = self.admission.is_protected();
         let reunion = &mut self.admission.reunion;
         // A node that waits for its quorum device still reports the quorum of an earlier ring.
         if others().any(|it| it.says(flag::QUORATE, now) && !it.says(flag::DEVICE, now)) {
@@ -55,7 +56,7 @@ impl Membership {
             return Span::ZERO;
         }
         // A node that joins a majority leaves the wait to its members, or each newcomer would prolong it.
-        if !self.admission.is_protected && !others().any(|it| it.says(flag::PROTECTED, now)) {
+        if !is_protected && !others().any(|it| it.says(flag::PROTECTED, now)) {
             let contact = others().filter_map(|it| it.answering(now)).min().unwrap_or_default();
             // If the admission has been slow, the others may be right behind.
             reunion.until.get_or_insert(now + (REUNION - contact).max(PERIOD * 2));

@@ -279,7 +279,7 @@ impl Membership {
             *awaits_news = true;
             // A ring without a majority charges nothing, because it cannot tell which side caused the stall. A member
             // that was merely omitted from the ring is not charged either.
-            if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {
+            if self.admission.is_protected() && member.rejected != Some(Cause::Omitted) {
                 budget.charge(stall, env.stall_budget(), env.now);
                 budget.on_loss(self.monitor.stalls.progress().since(member.since), env.link_up_time(), env.now);
             }

@@ -84,7 +84,7 @@ impl Membership {
         // A merge must not delay the ring of one, because installing that ring may be the only way to tell clients that
         // this node is cut off.
         self.abort_merge(call.env);
-        self.admission.has_had_last_try = true;
+        self.admission.attempts.has_had_last_try = true;
         if !self.is_closed() {
             self.send_withdrawal(false, me, call.outputs);
             let lists = self.round.open(&self.members, me);
