@@ -59,8 +59,9 @@ use self::contact::exchange::Exchange;
 use self::contact::peers::Peers;
 use self::monitor::Monitor;
 pub use self::monitor::SyncWait;
+use self::totem::gather::Withdrawal;
 use self::totem::negotiation::Negotiation;
-use self::totem::round::Round;
+use self::totem::round::{ConsensusTimeout, Round};
 pub use self::totem::state::Transition;
 use self::totem::state::{Demand, State};
 use super::detector::Suspicion;
@@ -221,7 +222,7 @@ impl Membership {
     /// Sends the leave message, which is a join that lists its sender as failed, and stops permanently.
     pub fn leave(&mut self, env: &Env, outputs: &mut Outputs) {
         if env.has_peers && self.is_started() {
-            self.send_withdrawal(true, env.me, outputs);
+            self.send_withdrawal(Withdrawal::Leave, env.me, outputs);
         }
         self.state = State::Left;
         self.merge_detect.stop();
@@ -393,9 +394,12 @@ impl Membership {
             self.propose(call);
             self.send_join(call);
             self.check_consensus(call)
-        } else if let Some(restarts) = self.round.expire_consensus(due, env) {
+        } else if let Some(timeout) = self.round.expire_consensus(due, env) {
             self.counters.disagreed += 1;
-            restarts.then(|| self.enter_gather(call))
+            match timeout {
+                ConsensusTimeout::Restart => Some(self.enter_gather(call)),
+                ConsensusTimeout::AwaitCommit => None,
+            }
         } else {
             let demand = self.on_lease_timer(due, call)?;
             self.on_demand(demand, call)

@@ -42,6 +42,15 @@ pub struct Merge {
     deadline: Option<Instant>,
 }
 
+/// The two-way contact that a fresh status proves.
+#[derive(Clone, Copy, Debug)]
+pub struct Proof {
+    /// When this node sent the timestamp that the status echoes.
+    pub sent: Instant,
+    /// Whether that echo is new and came back fast enough to count as an answer.
+    pub is_answer: bool,
+}
+
 /// What kind of ring this daemon is on, as far as admission is concerned.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Footing {

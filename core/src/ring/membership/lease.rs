@@ -19,8 +19,8 @@ use std::collections::BTreeMap;
 
 use evensong_proto::ids::{NodeId, RingId};
 
-pub use self::promises::Permit;
 use self::promises::Promises;
+pub use self::promises::{Change, Permit};
 use self::suspension::Suspension;
 use self::visits::Visits;
 use super::cause::Cause;
@@ -47,6 +47,14 @@ const FULL_RATE_MEMBERS: u64 = 16;
 /// In a large ring, between two full rounds of requests, a node polls at most this many unresponsive members at each
 /// tick.
 const FOLLOW_UPS: usize = 2;
+
+/// The members to ask for their status. Members that have exited or left are never asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Poll {
+    /// The members that `Leases::ask` finds due for a request.
+    Due,
+    All,
+}
 
 /// Another member of the watched ring. A removed member stays in the table until the new ring has synchronized.
 #[derive(Debug, Default)]
@@ -326,14 +334,15 @@ impl Leases {
             > time + if member.responses.is_missing() { Span::ZERO } else { self.slack() }
     }
 
-    /// Returns the members to send a status request to. Members that have exited or left are never polled. Unless `all`
-    /// is set, two kinds of members are polled less often than a short tick would allow: one that has just answered,
-    /// and a hung daemon, which must read every request when it resumes.
+    /// Returns the members to send a status request to. With `Poll::Due`, two kinds of members are polled less often
+    /// than a short tick would allow: one that has just answered, and a hung daemon, which must read every request when
+    /// it resumes.
     ///
     /// In a large ring, this node polls all members only in rounds that are `slack` apart. In between, it polls only a
     /// few members that have missed requests. If the rounds are more than `STALL` apart, a round is delayed until the
     /// ring has `stalled`, so that the status frames of that round report the stall.
-    pub fn ask(&mut self, all: bool, stalled: bool, progress: Instant, peers: &Peers, now: Instant) -> Vec<NodeId> {
+    pub fn ask(&mut self, poll: Poll, stalled: bool, progress: Instant, peers: &Peers, now: Instant) -> Vec<NodeId> {
+        let all = poll == Poll::All;
         let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
         let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);
         let is_due = |member: &Member| match member.stalled_at.filter(|at| now.since(*at) < REST_MAX) {

@@ -25,9 +25,9 @@ use self::silence::CommonSilence;
 use super::cause::Cause;
 use super::contact::pacer::Pacer;
 use super::contact::peers::Peers;
-use super::contact::stall::{StallClock, STALL};
+use super::contact::stall::{Elapsed, StallClock, STALL};
 use super::contact::verdict::{self, Evidence, Record};
-use super::lease::{Leases, Member};
+use super::lease::{Leases, Member, Poll};
 use super::totem::negotiation::Agreement;
 use super::totem::round::Round;
 use super::totem::state::{Demand, State};
@@ -54,13 +54,15 @@ const READING_SPEEDUP: u64 = 16;
 /// meanwhile.
 const READING_MAX: Span = Span::from_millis(1000);
 
-/// The members to ask for their status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Poll {
+/// The members that were rejected since the last call of [`Monitor::take_rejections`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Rejections {
+    #[default]
     None,
-    /// The members that `Leases::ask` finds due for a request.
-    Due,
-    All,
+    /// All of them have exited or left, which the other members learn by themselves.
+    OnlyExits,
+    /// The other members may not know the reason for a rejection, and must be notified at once.
+    Urgent,
 }
 
 /// What the service synchronization of this node waits for.
@@ -130,9 +132,7 @@ pub struct Monitor {
     receiving: bool,
     /// How many members have kept this node waiting for at least `SUSPECT_AFTER` in this stall.
     suspects: usize,
-    /// This is `Some` if members were rejected since the last call of [`Monitor::take_rejections`]. It is `Some(true)`
-    /// if the other members may not know the reason.
-    news: Option<bool>,
+    rejections: Rejections,
     /// When this node resumed from a pause that outlasted the members' promises.
     resumed: Option<Instant>,
     /// When this node learned of its removal although it had noticed no long stall. Its clock has then stood still.
@@ -207,7 +207,11 @@ impl Monitor {
         }
         self.stalls.restart_wait(now);
         outputs.extend(cause.observation(node).map(Into::into));
-        self.news = Some(self.news.unwrap_or(false) || !matches!(cause, Cause::Ended | Cause::Left));
+        if !matches!(cause, Cause::Ended | Cause::Left) {
+            self.rejections = Rejections::Urgent;
+        } else if self.rejections == Rejections::None {
+            self.rejections = Rejections::OnlyExits;
+        }
         match cause {
             Cause::Left | Cause::Resigned | Cause::Omitted => {
                 log(outputs, LogLevel::Info, format!("Removing node {}: {cause}", node.0));
@@ -220,10 +224,9 @@ impl Monitor {
         }
     }
 
-    /// Returns `Some` if members were rejected since the last call. The result is `Some(true)` if the other members
-    /// must be notified at once.
-    pub fn take_rejections(&mut self) -> Option<bool> {
-        self.news.take()
+    /// Returns whether members were rejected since the last call, and how urgent that news is.
+    pub fn take_rejections(&mut self) -> Rejections {
+        std::mem::take(&mut self.rejections)
     }
 
     pub fn resumed(&self) -> Option<Instant> {
@@ -290,50 +293,78 @@ impl Monitor {
         }
         self.leases.excuse_all(now);
         self.suspects = 0;
-        self.stalls.observe(true, now);
+        self.stalls.observe(Elapsed::Excused, now);
     }
 
     /// Applies the rules in the module description. Returns which members to poll, and any state change that is needed.
-    pub fn check(&mut self, scene: &mut Scene<'_>) -> (Poll, Option<Demand>) {
-        let now = scene.env.now;
+    pub fn check(&mut self, scene: &mut Scene<'_>) -> (Option<Poll>, Option<Demand>) {
+        let Env { me, now, .. } = *scene.env;
         let Some(terms) = self.leases.terms else {
             self.pacer.stop();
-            return (Poll::None, None);
+            return (None, None);
         };
+
         self.leases.update();
         if *scene.state == State::Settled {
-            self.leases.step_up(scene.env.me, scene.rule, now);
+            self.leases.step_up(me, scene.rule, now);
         }
         if let Some(stall) = self.stalls.take_ended() {
             self.settle(stall, scene);
         }
-        if now < self.quiet_until(terms) && !self.leases.has_rejected() && self.reports().next().is_none() {
+
+        if self.is_healthy(terms, now) {
             self.pacer.check_at(self.quiet_until(terms));
             self.pacer.set_deadline(None);
-            return (if std::mem::take(&mut self.stamps_due) { Poll::All } else { Poll::None }, None);
+            let stamps_due = std::mem::take(&mut self.stamps_due);
+            let poll = if stamps_due { Some(Poll::All) } else { None };
+            return (poll, None);
         }
-        let poll = if self.pacer.take_poll(terms.ticks(1), now) { Poll::Due } else { Poll::None };
+
+        let is_poll_due = self.pacer.take_poll(terms.ticks(1), now);
         self.pacer.check_at(now);
-        if poll == Poll::Due {
+        let mut poll = None;
+        if is_poll_due {
+            poll = Some(Poll::Due);
             self.observe(terms, scene);
         }
-        if let Some(until) = self.pacer.grace(!self.is_left_behind(scene.rule), now) {
+
+        let may_extend = !self.is_left_behind(scene.rule);
+        if let Some(until) = self.pacer.grace(may_extend, now) {
             self.pacer.set_deadline(Some(until));
             return (poll, None);
         }
-        if self.silence.follow(&mut self.leases, terms, scene.rule, scene.env.me, now) {
+
+        let has_wait_begun = self.silence.follow(&mut self.leases, terms, scene.rule, me, now);
+        if has_wait_begun {
             self.stalls.restart_wait(now);
         }
-        let demand = self.step_down(terms, scene).or_else(|| {
+
+        let mut demand = self.step_down(terms, scene);
+        if demand.is_none() {
             self.reject_silent(terms, scene);
-            if !scene.is_closed {
-                return None;
+            if scene.is_closed {
+                self.resolve_conflicts(terms, scene);
+                if is_poll_due {
+                    demand = self.enforce_limit(terms, scene);
+                }
             }
-            self.resolve_conflicts(terms, scene);
-            (poll == Poll::Due).then(|| self.enforce_limit(terms, scene)).flatten()
-        });
+        }
+
         self.pacer.set_deadline(self.next_expiry(terms, scene));
-        (if poll == Poll::Due && self.needs_round(terms, scene) { Poll::All } else { poll }, demand)
+        if is_poll_due && self.needs_round(terms, scene) {
+            poll = Some(Poll::All);
+        }
+        (poll, demand)
+    }
+
+    /// Whether no rule has anything to decide: the token is on time, no member is rejected, and no conflict is open.
+    fn is_healthy(&self, terms: Terms, now: Instant) -> bool {
+        let is_token_on_time = now < self.quiet_until(terms);
+        is_token_on_time && !self.leases.has_rejected() && !self.has_conflict()
+    }
+
+    fn has_conflict(&self) -> bool {
+        self.reports().next().is_some()
     }
 
     /// Whether a large ring must poll all members without its usual pause between rounds (`Leases::slack`), because
@@ -384,7 +415,8 @@ impl Monitor {
         if device {
             self.stalls.restart_wait(now);
         }
-        self.stalls.observe(receiving || device, now);
+        let elapsed = if receiving || device { Elapsed::Excused } else { Elapsed::Counted };
+        self.stalls.observe(elapsed, now);
         if receiving {
             self.leases.on_reception(now);
             self.leases.excuse_all(now);
@@ -572,7 +604,7 @@ impl Monitor {
     pub fn assert_invariants(&self, state: &State, members: &[NodeId], me: NodeId) {
         self.leases.check();
         assert!(self.leases.get(me).is_none(), "a node does not watch itself");
-        assert!(self.news.is_none(), "the input that rejects a member also requests the next gather");
+        assert!(self.rejections == Rejections::None, "the input that rejects a member also requests the next gather");
         if self.leases.terms.is_none() {
             return;
         }

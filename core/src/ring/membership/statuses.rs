@@ -10,11 +10,11 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::admission::candidacy::{INTEREST, PERIOD};
 use super::admission::rescue::Occasion;
-use super::admission::Role;
+use super::admission::{Proof, Role};
 use super::cause::Cause;
 use super::contact::exchange::Receipt;
-use super::lease::{LaterRing, Member};
-use super::monitor::{Poll, Scene};
+use super::lease::{LaterRing, Member, Poll};
+use super::monitor::{Rejections, Scene};
 use super::totem::state::{Demand, State, Transition};
 use super::Membership;
 use crate::config::DataPath;
@@ -27,6 +27,15 @@ use crate::wire::status::{flag, Body, Incarnation, Status, StatusFrame};
 /// The number of statuses that two nodes must exchange after a request until each holds a promise from the other. It
 /// applies if neither has a recent timestamp of the other to echo.
 const HANDSHAKE: u8 = 3;
+
+/// Whether `Membership::probe` sends a status request at once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probe {
+    /// A request goes out only if there is no contact with the node.
+    UnlessInContact,
+    /// A request goes out even if there is contact, because this node needs the other node's latest status.
+    Urgent,
+}
 
 impl Membership {
     /// Handles a status or sentinel frame.
@@ -124,7 +133,8 @@ impl Membership {
                     let is_reply = peer.contact.replied > before.replied;
                     peer.candidacy.on_answer(is_reply, &peer.contact, terms, now);
                 }
-                demand = self.on_foreign_status(from, run, ring, status, (sent, timely.is_some()), call).or(demand)
+                let proof = Proof { sent, is_answer: timely.is_some() };
+                demand = self.on_foreign_status(from, run, ring, status, proof, call).or(demand)
             }
         }
         if replies > 0 {
@@ -218,14 +228,21 @@ impl Membership {
     /// tries to replace the lost votes. The other members get a status at once, unless all the rejected ones have
     /// exited or sent a leave message.
     pub(super) fn handle_rejections(&mut self, call: &mut Call<'_>) -> Option<Demand> {
-        let (is_urgent, env) = (self.monitor.take_rejections()?, call.env);
+        let env = call.env;
+        let rejections = self.monitor.take_rejections();
+        if rejections == Rejections::None {
+            return None;
+        }
+
         self.abort_merge(env);
         self.rescue(Occasion::Rejection, env);
-        if is_urgent {
-            self.poll_members(true, call);
+        if rejections == Rejections::Urgent {
+            self.poll_members(Poll::All, call);
         }
+
         // Skip the next round of status requests: the next ring usually forms before it.
-        self.monitor.pacer.postpone_poll(env.now.after(self.monitor.leases.terms?.ticks(1)));
+        let terms = self.monitor.leases.terms?;
+        self.monitor.pacer.postpone_poll(env.now.after(terms.ticks(1)));
         self.monitor.pacer.set_deadline(Some(env.now));
         Some(Demand::Gather)
     }
@@ -233,27 +250,46 @@ impl Membership {
     /// Applies the rules of the [`super::Monitor`].
     pub(super) fn check_members(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let is_closed = self.is_closed();
-        let Membership { rule, peers, state, round, members, .. } = self;
-        let (hosts, high) = ((self.admission.attempts.role == Role::Host).then_some(&members[..]), call.high);
-        let mut scene =
-            Scene { env: call.env, outputs: call.outputs, rule, peers, state, round, is_closed, high, hosts };
+        let hosts = match self.admission.attempts.role {
+            Role::Host => Some(self.members.as_slice()),
+            Role::Guest => None,
+        };
+        let mut scene = Scene {
+            env: call.env,
+            outputs: call.outputs,
+            rule: &self.rule,
+            peers: &mut self.peers,
+            state: &self.state,
+            round: &self.round,
+            is_closed,
+            high: call.high,
+            hosts,
+        };
         let (poll, demand) = self.monitor.check(&mut scene);
-        let news = self.handle_rejections(call);
-        if poll != Poll::None && news.is_none() {
-            self.poll_members(poll == Poll::All, call);
+
+        let after_rejections = self.handle_rejections(call);
+        if after_rejections.is_some() {
+            return demand.or(after_rejections);
         }
-        demand.or(news)
+        if let Some(poll) = poll {
+            self.poll_members(poll, call);
+        }
+        demand
     }
 
-    /// Starts to poll `node`, unless it is a member of the watched ring. If there is no contact or `is_urgent` is set,
-    /// a request also goes out at once, unless the node was sent a status within the last `PERIOD`.
-    pub(super) fn probe(&mut self, node: NodeId, is_urgent: bool, call: &mut Call<'_>) {
+    /// Starts to poll `node`, unless it is a member of the watched ring. Depending on `probe`, a request also goes out
+    /// at once, unless the node was sent a status within the last `PERIOD`.
+    pub(super) fn probe(&mut self, node: NodeId, probe: Probe, call: &mut Call<'_>) {
         let now = call.env.now;
         if !self.watches(node) {
             self.poll(node, INTEREST, now);
         }
-        let is_needed = is_urgent || !self.peers.is_in_contact(node, now);
-        if is_needed && self.peers[node].contact.sent.is_none_or(|sent| now.since(sent) > PERIOD) {
+
+        if probe == Probe::UnlessInContact && self.peers.is_in_contact(node, now) {
+            return;
+        }
+        let has_just_sent = self.peers[node].contact.sent.is_some_and(|sent| now.since(sent) <= PERIOD);
+        if !has_just_sent {
             self.request_status(node, call);
         }
     }
@@ -340,14 +376,21 @@ impl Membership {
         send(call.outputs, if is_multicast { ALL } else { to }, Bytes::from(frame));
     }
 
-    /// Sends status requests to the members that are due, or to `all` that have not exited or left.
-    pub(super) fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
+    /// Sends status requests to the members that `poll` selects.
+    pub(super) fn poll_members(&mut self, poll: Poll, call: &mut Call<'_>) {
+        let now = call.env.now;
+
         // A busy large ring takes some time for a rotation, and longer for a membership change. A round of requests
         // would prolong both. The usual duration of a rotation or a membership change therefore does not count as a
         // stall here.
-        let usual = self.monitor.leases.slack() * if self.state == State::Settled { 1 } else { 2 };
-        let stalled = self.monitor.stalls.is_stalled(call.env.now - usual);
-        let asked = self.monitor.leases.ask(all, stalled, self.monitor.stalls.progress(), &self.peers, call.env.now);
-        asked.into_iter().for_each(|node| self.request_status(node, call));
+        let slack = self.monitor.leases.slack();
+        let usual = if self.state == State::Settled { slack } else { slack * 2 };
+        let stalled = self.monitor.stalls.is_stalled(now - usual);
+
+        let progress = self.monitor.stalls.progress();
+        let asked = self.monitor.leases.ask(poll, stalled, progress, &self.peers, now);
+        for node in asked {
+            self.request_status(node, call);
+        }
     }
 }

@@ -3,7 +3,7 @@
 //! These modules form the ring that the rest of `membership` has chosen. Only a classic gather chooses members itself.
 
 mod commit;
-mod gather;
+pub mod gather;
 mod lists;
 pub mod negotiation;
 mod origin;

@@ -253,13 +253,20 @@ impl Candidacy {
     }
 
     /// Requires the foreign node to repeat the admission check, after this node's ring has changed or a merge has
-    /// failed. If the foreign node `is_to_blame`, its contact so far no longer counts.
-    pub fn start_over(&mut self, is_to_blame: bool) {
+    /// failed.
+    pub fn start_over(&mut self) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
-        (self.reaches_since, self.accepted_since, self.deferral_end, self.is_deferred) = Default::default();
-        if is_to_blame {
-            (self.contact, self.served) = Default::default();
-        }
+        self.reaches_since = None;
+        self.accepted_since = None;
+        self.deferral_end = None;
+        self.is_deferred = false;
+    }
+
+    /// Discards the contact so far and the probation that it has covered, because the node is to blame for a failed
+    /// merge.
+    pub fn discard_contact(&mut self) {
+        self.contact = None;
+        self.served = Span::ZERO;
     }
 }
 
@@ -291,7 +298,8 @@ mod tests {
             steps.map(|(has_reason, at)| defers(&mut candidacy, has_reason, at)),
             [false, true, false, true, false]
         );
-        candidacy.start_over(true);
+        candidacy.start_over();
+        candidacy.discard_contact();
         assert!(defers(&mut candidacy, true, 500));
         candidacy.on_status(Status { flags: flag::QUORATE, ..Status::default() }, &[], Instant(500));
         assert!(!candidacy.is_deferred());

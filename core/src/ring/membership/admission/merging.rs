@@ -11,11 +11,14 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::candidacy::{Rank, GAP, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
 use super::rescue::Occasion;
-use super::{Merge, Role};
+use super::selection::Trigger;
+use super::{Merge, Proof, Role};
 use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
 use crate::ring::membership::cause::Cause;
+use crate::ring::membership::contact::budget::Probation;
+use crate::ring::membership::statuses::Probe;
 use crate::ring::membership::totem::state::{Demand, State};
 use crate::ring::membership::Membership;
 use crate::ring::notices;
@@ -42,15 +45,14 @@ impl Membership {
         Rank::of(self.rank_flags(), &self.members)
     }
 
-    /// Handles a fresh status of a node outside the ring. `sent` is when this node sent the timestamp that the status
-    /// echoes, and `answers` is true if that echo is new and came back fast enough.
+    /// Handles a fresh status of a node outside the ring.
     pub(in crate::ring) fn on_foreign_status(
         &mut self,
         from: NodeId,
         run: Incarnation,
         ring: RingId,
         status: Status,
-        (sent, answers): (Instant, bool),
+        proof: Proof,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
         let (env, now) = (call.env, call.env.now);
@@ -61,11 +63,11 @@ impl Membership {
         self.compare_config(from, &status, call);
         let renounces = status.flags & (flag::PROTECTED | flag::QUORATE) == 0;
         self.monitor.leases.on_host_status(from, run, renounces);
-        if answers && !renounces {
+        if proof.is_answer && !renounces {
             self.promise_to_host(from, run, ring, now);
         }
         if self.rank_flags() != 0 {
-            self.monitor.leases.on_candidate_status(from, sent, &status);
+            self.monitor.leases.on_candidate_status(from, proof.sent, &status);
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_disjoint), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, &self.members, now);
@@ -76,7 +78,7 @@ impl Membership {
         let has_answered = |merge: &Merge| {
             let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
             let invited = if merge.proposer == env.me { permitted } else { Some(merge.began) };
-            is_partner && invited.is_some_and(|at| sent > at + env.config.join * 2 + delay)
+            is_partner && invited.is_some_and(|at| proof.sent > at + env.config.join * 2 + delay)
         };
         self.poll(from, INTEREST, now);
         let is_willing = self.peers[from].candidacy.is_willing(self.state == State::Gather, now);
@@ -87,7 +89,9 @@ impl Membership {
         if raised != 0 && self.peers[from].candidacy.rank(now) > Some(self.rank()) {
             let hosts = self.peers[from].candidacy.members.clone();
             for host in hosts.iter().copied().filter(|host| ![from, env.me].contains(host)) {
-                self.probe(host, !self.peers[host].candidacy.says(flag::READY, now), call);
+                let is_ready = self.peers[host].candidacy.says(flag::READY, now);
+                let probe = if is_ready { Probe::UnlessInContact } else { Probe::Urgent };
+                self.probe(host, probe, call);
             }
             let host = self.peers.host(self.rank(), now).filter(|host| hosts.first() == Some(host));
             if host.is_some() && self.peers[from].candidacy.contact(now) == Some(Span::ZERO) {
@@ -99,7 +103,7 @@ impl Membership {
             }
         }
         let rescue = self.rescue(Occasion::Answer(from), env);
-        rescue.or_else(|| (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten())
+        rescue.or_else(|| (raised & flag::ACCEPTED != 0).then(|| self.admit(Trigger::Status, env)).flatten())
     }
 
     /// Records which of the two nodes has an outdated `config_version`, if either has. As in corosync, a daemon that
@@ -158,8 +162,8 @@ impl Membership {
         are_ready && is_free && self.ask_permit(&union(hosts, &self.members), env).is_ok()
     }
 
-    /// At the representative, proposes a merge with the accepted candidates. See `Peers::select` for `waited`.
-    fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
+    /// At the representative, proposes a merge with the accepted candidates.
+    fn admit(&mut self, trigger: Trigger, env: &Env) -> Option<Demand> {
         // No merge starts during synchronization, because other members may still be in recovery. The exception is a
         // synchronization that only waits for the quorum device. A stalled ring starts no merge either.
         let is_stable = match self.state {
@@ -170,7 +174,7 @@ impl Membership {
         if self.members.first() != Some(&env.me) || !is_stable || is_candidate {
             return None;
         }
-        let guests = self.peers.select(&self.members, waited, env.now);
+        let guests = self.peers.select(&self.members, trigger, env.now);
         let members = union(&guests, &self.members);
         (!guests.is_empty() && self.ask_permit(&members, env).is_ok()).then(|| self.propose_merge(members, env))
     }
@@ -198,26 +202,32 @@ impl Membership {
         self.admission.merge = Some(Merge { members, began: now, proposer, deadline });
     }
 
-    /// Accepts a foreign join of a merge if it invites this node into a higher-ranking ring, and returns whether it
-    /// did. This node then rejects the members of its own ring that are not invited.
-    pub(in crate::ring) fn accept_invitation(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) -> bool {
-        let Env { me, now, .. } = *call.env;
+    /// Whether the join of a foreign node invites this node into a higher-ranking ring that it can join.
+    pub(in crate::ring) fn is_invited_by(&self, join: &Join, mark: Mark, env: &Env) -> bool {
+        let Env { me, now, .. } = *env;
         let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
-        let is_invited = mark.has(flag::MERGES) && join.proc.contains(&me);
-        // Only the proposer's join counts. A host that no longer hears the proposer keeps repeating a failed merge.
-        let ring = self.peers[join.from].candidacy.members.iter().copied();
-        let mut inviting = ring.filter(|node| join.proc.contains(node) && !self.members.contains(node));
-        let is_possible =
-            inviting.next() == Some(join.from) && inviting.all(|node| self.peers.is_in_contact(node, now));
-        let accepts = is_invited
-            && is_possible
-            && self.is_available()
-            && self.peers.would_join(join.from, hosts, self.rank(), now);
-        if accepts {
-            self.reject_members(|node| !join.proc.contains(&node), Cause::Omitted, call);
-            self.begin_merge(union(&join.proc, &[]), None, call.env);
+        let is_invitation = mark.has(flag::MERGES) && join.proc.contains(&me);
+
+        // Only the proposer's join counts, because a host that has lost contact with the proposer keeps repeating the
+        // join of a failed merge.
+        let senders_ring = self.peers[join.from].candidacy.members.iter().copied();
+        let mut inviting = senders_ring.filter(|node| join.proc.contains(node) && !self.members.contains(node));
+        let proposer = inviting.next();
+        if proposer != Some(join.from) {
+            return false;
         }
-        accepts
+        let reaches_other_hosts = inviting.all(|node| self.peers.is_in_contact(node, now));
+        if !is_invitation || !reaches_other_hosts {
+            return false;
+        }
+
+        self.is_available() && self.peers.would_join(join.from, hosts, self.rank(), now)
+    }
+
+    /// Follows the merge that `join` proposes, and rejects the members of this node's own ring that are not invited.
+    pub(in crate::ring) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) {
+        self.reject_members(|node| !join.proc.contains(&node), Cause::Omitted, call);
+        self.begin_merge(union(&join.proc, &[]), None, call.env);
     }
 
     /// Handles the closed join of a member or guest, which may start or abort a merge on this node.
@@ -270,10 +280,11 @@ impl Membership {
             self.admission.attempts.role == Role::Host && self.round.is_closed() && !self.monitor.leases.has_rejected();
         for node in Vec::from_iter(members.into_iter().filter(|node| !self.shares_ring(*node))) {
             let peer = self.peers.entry(node);
-            peer.candidacy.start_over(blames);
+            peer.candidacy.start_over();
             if blames {
+                peer.candidacy.discard_contact();
                 peer.budget.charge(env.now.since(began), env.stall_budget(), env.now);
-                peer.budget.on_removal(true);
+                peer.budget.on_removal(Probation::ByBudget);
             }
         }
     }
@@ -320,7 +331,7 @@ impl Membership {
                 self.request_status(member, call);
             }
         }
-        self.admit(true, env)
+        self.admit(Trigger::Timer, env)
     }
 }
 

@@ -74,7 +74,9 @@ impl Membership {
         if self.state == State::Settled {
             let may_wait = self.negotiation.is_leased && rule.depends_on_device(&self.members);
             let must_wait = may_wait && rule.lacks_quorum() && reunion.lacks_former(&self.members);
-            if self.monitor.leases.await_vote(must_wait && !rule.has_votes) && must_wait && rule.has_votes {
+            let was_awaiting_vote = self.monitor.leases.awaits_vote();
+            self.monitor.leases.set_awaits_vote(must_wait && !rule.has_votes);
+            if was_awaiting_vote && must_wait && rule.has_votes {
                 self.monitor.leases.withhold_until(now + REUNION);
                 self.peers.lenient_until = now + REUNION;
             }

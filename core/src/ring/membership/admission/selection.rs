@@ -24,6 +24,15 @@ const PERIODS_MAX: u64 = 32;
 /// companion's links come up with its next ping, and its contact shows in its next status.
 const COMPANION_WAIT: Span = Span(SEARCH_INTERVAL.0 + PERIOD.0);
 
+/// Why the representative looks for candidates to admit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trigger {
+    /// A candidate has just reported that it is accepted.
+    Status,
+    /// The periodic timer has expired.
+    Timer,
+}
+
 impl Peers {
     /// Returns the foreign nodes that are due for a status request. `members` is the size of this node's ring. The
     /// representative of the host ring (`host`) is always due, because it needs this node's latest status.
@@ -159,10 +168,10 @@ impl Peers {
         others.iter().all(is_left_behind).then_some(accepted)
     }
 
-    /// Selects the nodes to admit: accepted candidates that are all in contact with each other. Unless the caller has
-    /// `waited` for its periodic timer, it selects none while another candidate has only just made contact and is about
-    /// to be accepted too.
-    pub fn select(&self, hosts: &[NodeId], waited: bool, now: Instant) -> Vec<NodeId> {
+    /// Selects the nodes to admit: accepted candidates that are all in contact with each other. With
+    /// `Trigger::Status`, it selects none while another candidate has only just made contact and is about to be
+    /// accepted too.
+    pub fn select(&self, hosts: &[NodeId], trigger: Trigger, now: Instant) -> Vec<NodeId> {
         let accepted = self.iter().map(|(_, peer)| &peer.candidacy).filter(|it| it.says(flag::ACCEPTED, now));
         let rings = BTreeSet::from_iter(accepted.filter(|it| !it.is_deferred()).map(|it| &it.members));
         let mut guests: Vec<NodeId> = Vec::new();
@@ -177,7 +186,9 @@ impl Peers {
         }
         let newcomers =
             self.nodes(|node, it| it.contact(now).is_some_and(|time| time < PERIOD) && !guests.contains(&node));
-        guests.retain(|_| waited || newcomers.is_empty());
+        if trigger == Trigger::Status && !newcomers.is_empty() {
+            return Vec::new();
+        }
         guests
     }
 

@@ -25,6 +25,15 @@ const REMEMBERED: Span = Span::from_millis(300_000);
 /// What the bucket holds without a budget. It is then empty at most ten minutes after the last stall.
 const REPORTED_MAX: Span = Span::from_millis(60_000);
 
+/// How the probation of a removed node is chosen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probation {
+    /// The probation is long only if the node has used up its budget.
+    ByBudget,
+    /// The simulator has disabled the short probation.
+    AlwaysLong,
+}
+
 /// The stalls charged to one run of another node's daemon.
 #[derive(Debug, Default)]
 pub struct Budget {
@@ -50,7 +59,8 @@ pub struct Budget {
 }
 
 impl Budget {
-    fn level_at(&self, time: Instant) -> Span {
+    /// The level of the bucket at a `time` after the last stall.
+    pub fn level_at(&self, time: Instant) -> Span {
         self.level - time.since(self.charged_at) / LEAK_DIVISOR
     }
 
@@ -69,10 +79,10 @@ impl Budget {
         self.is_exhausted
     }
 
-    /// Sets the probation of a node that was removed or has failed to merge. `is_lenient` is false only when the
-    /// simulator disables the short probation.
-    pub fn on_removal(&mut self, is_lenient: bool) {
-        self.wait = if self.is_exhausted || !is_lenient { LONG_WAIT } else { SHORT_WAIT };
+    /// Sets the probation of a node that was removed or has failed to merge.
+    pub fn on_removal(&mut self, probation: Probation) {
+        let is_long = self.is_exhausted || probation == Probation::AlwaysLong;
+        self.wait = if is_long { LONG_WAIT } else { SHORT_WAIT };
     }
 
     /// Records that the node was removed after it had been a working member for the time `stayed`.
@@ -147,7 +157,7 @@ mod tests {
         let waits = [(10, 500), (20, 500), (30, 500), (40, 4000)].map(|(second, stayed)| {
             let now = Instant(0) + ms(second * 1000);
             budget.on_loss(ms(stayed), ms(3000), now);
-            budget.on_removal(true);
+            budget.on_removal(Probation::ByBudget);
             [0, 20_000, 200_000].map(|later| budget.wait(now + ms(later)).as_millis())
         });
         assert_eq!(waits, [[1000; 3], [1000; 3], [3000, 2000, 1000], [1000; 3]]);
@@ -158,7 +168,7 @@ mod tests {
         let mut budget = Budget::default();
         let waits = [1, 2, 3, 4, 5].map(|cut| {
             budget.charge(Span::from_millis(8000), BUDGET, Instant(0) + Span::from_millis(cut * 15_000));
-            budget.on_removal(true);
+            budget.on_removal(Probation::ByBudget);
             budget.wait(Instant(0))
         });
         assert_eq!(waits, [SHORT_WAIT, SHORT_WAIT, LONG_WAIT, LONG_WAIT, LONG_WAIT]);

@@ -98,7 +98,7 @@ impl Peers {
     /// Called when a ring of these members has been installed. For the members, the admission procedure and any
     /// probation are over. All other nodes must repeat the admission check.
     pub fn on_install(&mut self, members: &[NodeId]) {
-        self.known.values_mut().for_each(|peer| peer.candidacy.start_over(false));
+        self.known.values_mut().for_each(|peer| peer.candidacy.start_over());
         for node in members {
             let peer = self.entry(*node);
             (peer.candidacy, peer.needs_full_size) = Default::default();

@@ -14,6 +14,15 @@ pub const STALL: Span = Span::from_millis(600);
 /// may have been held for a tick before it, and is retransmitted only some time after the fault has ended.
 pub const UNCHARGED: Span = Span::from_millis(300);
 
+/// How a part of a stall is accounted for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Elapsed {
+    /// A member may be to blame for the time.
+    Counted,
+    /// No member is to blame for the time.
+    Excused,
+}
+
 /// One period without progress.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stall {
@@ -109,15 +118,17 @@ impl StallClock {
         self.restarted = now;
     }
 
-    /// Notices a stall, and records whether the time since the last call `is_excused`.
-    pub fn observe(&mut self, is_excused: bool, now: Instant) {
+    /// Notices a stall, and accounts for the time that has `elapsed` since the last call.
+    pub fn observe(&mut self, elapsed: Elapsed, now: Instant) {
         if self.current.is_none() && self.is_stalled(now) {
             self.current = Some(Stall { start: self.awaited, observed: self.awaited + STALL, ..Stall::default() });
         }
-        if let Some(stall) = self.current.as_mut().filter(|stall| stall.end.is_none()) {
-            let since = now.since(std::mem::replace(&mut stall.observed, now));
-            stall.excused = stall.excused + if is_excused { since } else { Span::ZERO };
+
+        let Some(stall) = self.current.as_mut().filter(|stall| stall.end.is_none()) else { return };
+        if elapsed == Elapsed::Excused {
+            stall.excused = stall.excused + now.since(stall.observed);
         }
+        stall.observed = now;
     }
 
     /// The recorded stall, which may have ended.

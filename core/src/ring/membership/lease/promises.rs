@@ -31,6 +31,15 @@ use crate::wire::status::Incarnation;
 /// With the guard time, this fits into the 0.5 s by which a wait for promises may exceed the failure timeout.
 const RECORD_AHEAD: Span = Span::from_millis(200);
 
+/// The kind of membership change for which a permit is requested.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// A closed gather forms a ring with guests.
+    Merge,
+    /// The ring has no guests, or a classic gather forms it.
+    Other,
+}
+
 /// The permission to adopt a ring.
 #[derive(Debug)]
 pub struct Permit {
@@ -299,11 +308,12 @@ impl Promises {
         &self,
         members: &[NodeId],
         rivals: &[NodeId],
-        is_merge: bool,
+        change: Change,
         rule: &QuorumRule,
         now: Instant,
     ) -> Result<Permit, Instant> {
         assert!(members.is_sorted(), "the members of a ring must be sorted");
+        let is_merge = change == Change::Merge;
         let (made, candidate) = (self.made_until(members, rivals, rule), self.as_candidate_until(members, rule));
         let could_be_quorate = rule.could_be_quorate(members);
         // A merging node without quorum does not wait for its ordinary promises, but it does wait for the short ones
@@ -369,7 +379,7 @@ mod tests {
     /// Requests a permit. `Ok(at(n))` means that the ring would withhold quorum for n seconds, and `Err(at(n))` that it
     /// is forbidden until second n.
     fn ask(promises: &Promises, members: &[u32], seconds: u64) -> Result<Instant, Instant> {
-        promises.permit(&ids(members), &[], false, &three(), at(seconds)).map(|permit| at(0) + permit.owed())
+        promises.permit(&ids(members), &[], Change::Other, &three(), at(seconds)).map(|permit| at(0) + permit.owed())
     }
 
     #[test]
@@ -402,7 +412,8 @@ mod tests {
     #[test]
     fn no_promise_is_made_that_the_adopted_ring_breaks() {
         let mut promises = after_visit();
-        let permit = promises.permit(&ids(&[1, 2]), &[], false, &three(), at(9)).expect("the permit was refused");
+        let permit =
+            promises.permit(&ids(&[1, 2]), &[], Change::Other, &three(), at(9)).expect("the permit was refused");
         promises.adopt(permit);
         promises.make(NodeId(3), RUN, 8, at(20));
         promises.promise_as_candidate((NodeId(3), RUN), 8, at(20), at(9));
@@ -455,7 +466,7 @@ mod tests {
     #[test]
     fn a_node_without_quorum_merges_at_once_and_owes_what_is_left() {
         let rule = QuorumRule { quorate_members: Some(Vec::new()), ..three() };
-        let permit = after_visit().permit(&ids(&[1, 2]), &[], true, &rule, at(3));
+        let permit = after_visit().permit(&ids(&[1, 2]), &[], Change::Merge, &rule, at(3));
         assert_eq!(permit.map(|permit| at(0) + permit.owed()), Ok(at(5)));
     }
 

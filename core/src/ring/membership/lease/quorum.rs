@@ -3,7 +3,7 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::{Leases, Permit};
+use super::{Change, Leases, Permit};
 use crate::config::Inherited;
 use crate::output::Output;
 use crate::ring::env::Outputs;
@@ -30,13 +30,13 @@ impl Leases {
     pub fn permit(
         &self,
         members: &[NodeId],
-        is_merge: bool,
+        change: Change,
         me: NodeId,
         rule: &QuorumRule,
         now: Instant,
     ) -> Result<Permit, Instant> {
         let rivals = self.nodes(|member| member.rejects.binary_search(&me).is_ok());
-        self.promises.permit(members, &rivals, is_merge, rule, now)
+        self.promises.permit(members, &rivals, change, rule, now)
     }
 
     /// Records the ring that this node commits to.
@@ -72,8 +72,13 @@ impl Leases {
         }
     }
 
-    pub fn await_vote(&mut self, awaits: bool) -> bool {
-        self.suspension.await_vote(awaits)
+    /// Whether quorum is suspended in advance, because the ring lacks only the vote of its quorum device.
+    pub fn awaits_vote(&self) -> bool {
+        self.suspension.awaits_vote()
+    }
+
+    pub fn set_awaits_vote(&mut self, awaits_vote: bool) {
+        self.suspension.set_awaits_vote(awaits_vote);
     }
 
     pub fn withhold_until(&mut self, until: Instant) {

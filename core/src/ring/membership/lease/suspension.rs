@@ -46,9 +46,12 @@ impl Suspension {
         *self = Suspension { owed_until: (owes > Span::ZERO).then(|| now + owes), ..Suspension::default() };
     }
 
-    /// Returns whether the vote was awaited until now.
-    pub fn await_vote(&mut self, awaits: bool) -> bool {
-        std::mem::replace(&mut self.awaits_vote, awaits)
+    pub fn awaits_vote(&self) -> bool {
+        self.awaits_vote
+    }
+
+    pub fn set_awaits_vote(&mut self, awaits_vote: bool) {
+        self.awaits_vote = awaits_vote;
     }
 
     /// Makes a ring that has synchronized withhold quorum at least until this time.

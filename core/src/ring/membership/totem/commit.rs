@@ -19,6 +19,7 @@ use crate::ring::env::{log, Call, Env, Outputs};
 use crate::ring::membership::admission::candidacy::INTEREST;
 use crate::ring::membership::admission::reunion::REUNION;
 use crate::ring::membership::cause::Cause;
+use crate::ring::membership::contact::budget::Probation;
 use crate::ring::membership::contact::peers::Peer;
 use crate::ring::membership::contact::stall::UNCHARGED;
 use crate::ring::membership::lease::Member;
@@ -283,7 +284,11 @@ impl Membership {
                 budget.charge(stall, env.stall_budget(), env.now);
                 budget.on_loss(self.monitor.stalls.progress().since(member.since), env.link_up_time(), env.now);
             }
-            budget.on_removal(env.rules.on(Mutation::ShortProbation));
+            if env.rules.on(Mutation::ShortProbation) {
+                budget.on_removal(Probation::ByBudget);
+            } else {
+                budget.on_removal(Probation::AlwaysLong);
+            }
         }
     }
 }

@@ -13,13 +13,22 @@ use super::state::{State, Transition};
 use crate::ring::env::{send, successor, Call, Env, Outputs, ALL};
 use crate::ring::membership::admission::rescue::Occasion;
 use crate::ring::membership::cause::Cause;
-use crate::ring::membership::lease::Permit;
+use crate::ring::membership::lease::{Change, Permit};
 use crate::ring::membership::Membership;
 use crate::ring::mutation::Mutation;
 use crate::time::Instant;
 use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::Mark;
+
+/// Why this node sends a join that lists itself as failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Withdrawal {
+    /// The daemon stops. The join is its leave message, which also omits this node from the `proc` list.
+    Leave,
+    /// The daemon keeps running, and forms a ring of one.
+    Resignation,
+}
 
 impl Membership {
     /// Enters gather, a closed one if possible, and sends the first join if it is due.
@@ -86,17 +95,22 @@ impl Membership {
         self.abort_merge(call.env);
         self.admission.attempts.has_had_last_try = true;
         if !self.is_closed() {
-            self.send_withdrawal(false, me, call.outputs);
+            self.send_withdrawal(Withdrawal::Resignation, me, call.outputs);
             let lists = self.round.open(&self.members, me);
             lists.fail(&Vec::from_iter(lists.proposed().filter(|node| *node != me)));
         }
         self.enter_gather(call)
     }
 
-    /// Sends a join that lists this node as failed. If the node `leaves`, it also omits itself from the `proc` list.
-    pub(in crate::ring) fn send_withdrawal(&self, leaves: bool, me: NodeId, outputs: &mut Outputs) {
-        let proc = self.members.iter().copied().filter(|node| !leaves || *node != me).collect();
-        send(outputs, ALL, encode(&Join { from: me, leaves, proc, failed: vec![me], ring_seq: self.ring.seq }, None));
+    /// Sends a join that lists this node as failed.
+    pub(in crate::ring) fn send_withdrawal(&self, withdrawal: Withdrawal, me: NodeId, outputs: &mut Outputs) {
+        let leaves = withdrawal == Withdrawal::Leave;
+        let mut proc = self.members.clone();
+        if leaves {
+            proc.retain(|node| *node != me);
+        }
+        let join = Join { from: me, leaves, proc, failed: vec![me], ring_seq: self.ring.seq };
+        send(outputs, ALL, encode(&join, None));
     }
 
     /// This node and the members that it has not rejected, sorted.
@@ -177,7 +191,8 @@ impl Membership {
     pub(in crate::ring) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
         let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
         let has_guests = members.iter().any(|node| *node != env.me && !self.watches(*node));
-        self.monitor.leases.permit(members, self.is_closed() && has_guests, env.me, &self.rule, now)
+        let change = if self.is_closed() && has_guests { Change::Merge } else { Change::Other };
+        self.monitor.leases.permit(members, change, env.me, &self.rule, now)
     }
 
     /// Requests the permit for a ring of these sorted members. If promises to other nodes forbid the ring, this node

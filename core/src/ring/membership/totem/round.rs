@@ -22,6 +22,15 @@ const NODES_PER_INTERVAL: u64 = 8;
 /// The join interval grows only as far as this many joins still fit into the consensus timeout.
 const JOINS_MIN: u64 = 4;
 
+/// What follows when the consensus timeout expires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConsensusTimeout {
+    /// The gather must start again, because nodes were marked failed or the commit token has not arrived.
+    Restart,
+    /// All nodes have agreed, so the gather continues and waits for the commit token.
+    AwaitCommit,
+}
+
 /// The gather that is running, or that would follow the installed ring.
 #[derive(Debug, Default)]
 pub struct Round {
@@ -181,17 +190,23 @@ impl Round {
         self.join.expire(due)
     }
 
-    /// If the consensus timer expires at `due`, marks as failed the nodes that have not agreed, and returns
-    /// `Some(true)` if the gather must start again or `Some(false)` if it continues. Returns `None` if the timer does
-    /// not expire at `due`.
-    pub fn expire_consensus(&mut self, due: Instant, env: &Env) -> Option<bool> {
-        let awaited = self.consensus.expire(due).then(|| Vec::from_iter(self.awaited(env.me)))?;
-        if self.own.fail(&awaited) || std::mem::replace(&mut self.awaits_commit, true) {
-            return Some(true);
+    /// If the consensus timer expires at `due`, marks as failed the nodes that have not agreed, and returns how the
+    /// gather goes on. Returns `None` if the timer does not expire at `due`.
+    pub fn expire_consensus(&mut self, due: Instant, env: &Env) -> Option<ConsensusTimeout> {
+        if !self.consensus.expire(due) {
+            return None;
         }
+
+        let awaited = Vec::from_iter(self.awaited(env.me));
+        let has_new_marks = self.own.fail(&awaited);
+        if has_new_marks || self.awaits_commit {
+            return Some(ConsensusTimeout::Restart);
+        }
+
+        self.awaits_commit = true;
         self.others.clear();
         self.consensus.set(env.now + env.config.token);
-        Some(false)
+        Some(ConsensusTimeout::AwaitCommit)
     }
 
     /// Asserts the invariants.

@@ -14,6 +14,7 @@ use super::state::{Demand, State, Transition};
 use crate::ring::env::{send, Call, Env, ALL};
 use crate::ring::membership::cause::Cause;
 use crate::ring::membership::lease::Member;
+use crate::ring::membership::statuses::Probe;
 use crate::ring::membership::Membership;
 use crate::ring::mutation::Mutation;
 use crate::ring::number;
@@ -33,6 +34,15 @@ enum Sender {
     /// A node with a member's id that has restarted or moved to a later ring. Its status frames will confirm that.
     Former,
     Foreign,
+}
+
+/// How a leased ring treats a node of another ring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Approach {
+    /// The node is polled for its status, which may lead to its admission.
+    Poll,
+    /// The node lacks fast membership, and is added to a classic gather.
+    ClassicGather,
 }
 
 impl Membership {
@@ -106,8 +116,11 @@ impl Membership {
     fn route_join(&mut self, join: Join, mark: Option<Mark>, call: &mut Call<'_>) -> Option<Transition> {
         let (sender, closed) = (self.sender(&join, mark), mark.filter(|mark| mark.has(flag::CLOSED)));
         self.peers.on_mark(join.from, mark, call.env.now);
-        if let Some(mark) = closed.filter(|it| sender == Sender::Foreign && self.accept_invitation(&join, *it, call)) {
-            return self.on_closed_join(join, mark, call);
+        if let Some(mark) = closed {
+            if sender == Sender::Foreign && self.is_invited_by(&join, mark, call.env) {
+                self.accept_invitation(&join, call);
+                return self.on_closed_join(join, mark, call);
+            }
         }
         match (sender, closed) {
             (Sender::Member | Sender::Outdated, _) | (_, None) if !self.is_closed() => self.on_classic_join(join, call),
@@ -125,7 +138,7 @@ impl Membership {
                 self.on_classic_join(join, call)
             }
             _ => {
-                mark.inspect(|_| self.probe(join.from, false, call));
+                mark.inspect(|_| self.probe(join.from, Probe::UnlessInContact, call));
                 None
             }
         }
@@ -212,7 +225,7 @@ impl Membership {
     /// sender: if that is a classic daemon, it will react to this node's own traffic with a join.
     pub fn on_foreign_frame(&mut self, from: NodeId, ring: RingId, call: &mut Call<'_>) -> Option<Transition> {
         self.counters.foreign += u64::from(self.is_operational() || self.state == State::Gather);
-        (!self.is_stale(from, ring, call.env)).then(|| self.on_foreign_node(from, false, call))?
+        (!self.is_stale(from, ring, call.env)).then(|| self.on_foreign_node(from, Approach::Poll, call))?
     }
 
     pub fn on_merge_detect(&mut self, frame: &[u8], order: Order, call: &mut Call<'_>) -> Option<Transition> {
@@ -226,7 +239,8 @@ impl Membership {
         let mark = frame.get(frame::MERGE_DETECT..).and_then(Mark::decode);
         self.peers.on_mark(from, mark, call.env.now);
         let may_open = !self.round.is_closed() || !self.watches(from) && self.is_open(call.env);
-        self.on_foreign_node(from, mark.is_none() && may_open, call)
+        let approach = if mark.is_none() && may_open { Approach::ClassicGather } else { Approach::Poll };
+        self.on_foreign_node(from, approach, call)
     }
 
     /// Whether a member's frame was in flight when this ring formed. Such a frame sends corosync back into gather.
@@ -234,11 +248,11 @@ impl Membership {
         self.members.contains(&from) && ring.seq < self.ring.seq && env.rules.on(Mutation::CalmGather)
     }
 
-    /// Reacts to a node of another ring. If this ring is classic or the node `is_classic`, the node is added to a
-    /// classic gather. Otherwise it is polled for its status.
-    fn on_foreign_node(&mut self, node: NodeId, is_classic: bool, call: &mut Call<'_>) -> Option<Transition> {
-        if self.negotiation.is_leased && !is_classic {
-            self.probe(node, false, call);
+    /// Reacts to a node of another ring. A classic ring ignores the `approach`, and always adds the node to a
+    /// classic gather.
+    fn on_foreign_node(&mut self, node: NodeId, approach: Approach, call: &mut Call<'_>) -> Option<Transition> {
+        if self.negotiation.is_leased && approach == Approach::Poll {
+            self.probe(node, Probe::UnlessInContact, call);
             return None;
         }
         let is_gathering = self.state == State::Gather;
