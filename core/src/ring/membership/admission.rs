@@ -130,7 +130,9 @@ impl Admission {
 
     /// All proposed members have agreed. The deadline is cancelled, because the commit token may take long to arrive.
     pub fn on_consensus(&mut self) {
-        self.merge.iter_mut().for_each(|merge| merge.deadline = None);
+        if let Some(merge) = &mut self.merge {
+            merge.deadline = None;
+        }
     }
 
     pub fn on_install(&mut self, members: &[NodeId]) {
@@ -155,8 +157,11 @@ impl Admission {
             assert!(!self.attempts.has_failed, "each membership change gets its own attempts");
             assert!(!self.attempts.has_had_last_try, "each membership change gets its own last try");
         }
+
         let Some(merge) = &self.merge else { return };
-        assert!(merge.members.is_sorted() && merge.members.contains(&me) && merge.members.contains(&merge.proposer));
+        assert!(merge.members.is_sorted());
+        assert!(merge.members.contains(&me));
+        assert!(merge.members.contains(&merge.proposer));
         assert!(self.timer.is_running(), "only the timer ends a merge whose nodes fall silent");
         if merge.deadline.is_some() {
             assert_eq!(merge.proposer, me, "only the proposer has a deadline");

@@ -39,11 +39,14 @@ pub struct Rank {
 impl Rank {
     /// The rank of a ring whose statuses have these `flags`.
     pub fn of(flags: u16, members: &[NodeId]) -> Rank {
-        Rank {
-            claim: 2 * u8::from(flags & flag::PROTECTED != 0) + u8::from(flags & flag::QUORATE != 0),
-            size: members.len(),
-            representative: Reverse(members.first().copied()),
+        let mut claim = 0;
+        if flags & flag::PROTECTED != 0 {
+            claim += 2;
         }
+        if flags & flag::QUORATE != 0 {
+            claim += 1;
+        }
+        Rank { claim, size: members.len(), representative: Reverse(members.first().copied()) }
     }
 
     /// The rank of a subset of this ring that has at most `size` members.
@@ -52,13 +55,35 @@ impl Rank {
     }
 }
 
+/// An unbroken series of events, such as answers.
+#[derive(Clone, Copy, Debug)]
+struct Series {
+    first: Instant,
+    latest: Instant,
+}
+
+impl Series {
+    /// The series after an event at `now`. It has `lasted` for this time so far, or else begins with this event.
+    fn continued(lasted: Option<Span>, now: Instant) -> Series {
+        Series { first: now - lasted.unwrap_or_default(), latest: now }
+    }
+
+    /// How long the series has lasted; `None` if its latest event is more than `longest_gap` ago.
+    fn duration(self, longest_gap: Span, now: Instant) -> Option<Span> {
+        if now.since(self.latest) > longest_gap {
+            return None;
+        }
+        Some(now.since(self.first))
+    }
+}
+
 /// The evidence about one foreign node.
 #[derive(Debug, Default)]
 pub struct Candidacy {
     /// When the current unbroken two-way contact began, and when it was last confirmed.
-    contact: Option<(Instant, Instant)>,
+    contact: Option<Series>,
     /// The times of the first and the latest sign that the node is running.
-    running: Option<(Instant, Instant)>,
+    running: Option<Series>,
     /// Whether the node has been logged as unreachable.
     reported: bool,
     /// The part of a probation that the node's answers have covered.
@@ -92,14 +117,13 @@ pub struct Candidacy {
 impl Candidacy {
     /// How long the current contact has lasted; `None` without contact.
     pub fn contact(&self, now: Instant) -> Option<Span> {
-        self.contact
-            .filter(|(_, last)| now.since(*last) <= GAP + self.slack + self.delay)
-            .map(|(since, _)| now.since(since))
+        self.contact?.duration(GAP + self.slack + self.delay, now)
     }
 
     /// For how long the node has been answering, short gaps included; `None` without contact.
     pub fn answering(&self, now: Instant) -> Option<Span> {
-        self.contact(now).map(|_| now.since(self.awoke))
+        self.contact(now)?;
+        Some(now.since(self.awoke))
     }
 
     /// For how long the node has reached all members of this node's ring, without a change of either ring.
@@ -107,7 +131,8 @@ impl Candidacy {
         now.since(self.reaches_since.unwrap_or(now))
     }
 
-    /// For how long the node has reported that it is accepted, less the extra time between a large cluster's requests.
+    /// For how long the node has reported that it is accepted. The extra time between the requests of a large cluster
+    /// is deducted.
     pub fn has_been_accepted_for(&self, now: Instant) -> Span {
         now.since(self.accepted_since.unwrap_or(now)) - self.slack
     }
@@ -121,14 +146,23 @@ impl Candidacy {
     /// node that reports `flag::ACCEPTED` counts as taking part even if it is still on its old ring, because it may be
     /// waiting for the join that invites it.
     pub fn is_willing(&self, is_gathering: bool, now: Instant) -> bool {
-        let has_left_its_ring = !self.says(flag::SETTLED, now) && (self.says(flag::READY, now) || !is_gathering);
-        has_left_its_ring || is_gathering && self.says(flag::ACCEPTED, now)
+        let has_left_its_ring = !self.says(flag::SETTLED, now);
+        if !is_gathering {
+            return has_left_its_ring;
+        }
+        let takes_part = has_left_its_ring && self.says(flag::READY, now);
+        takes_part || self.says(flag::ACCEPTED, now)
     }
 
     /// Records whether there is a reason to defer a merge with the node's ring. Reasons count only for the time
     /// `longest` after the first one, until this node's ring changes or a merge with the node fails.
     pub fn defer(&mut self, has_reason: bool, longest: Span, now: Instant) {
-        self.is_deferred = has_reason && now < *self.deferral_end.get_or_insert(now + longest);
+        if !has_reason {
+            self.is_deferred = false;
+            return;
+        }
+        let end = *self.deferral_end.get_or_insert(now + longest);
+        self.is_deferred = now < end;
     }
 
     /// Whether a merge with the node's ring must wait. A ring with a majority or quorum never waits.
@@ -138,7 +172,8 @@ impl Candidacy {
 
     /// The rank of the node's ring; `None` without contact.
     pub fn rank(&self, now: Instant) -> Option<Rank> {
-        self.contact(now).map(|_| Rank::of(self.flags, &self.members))
+        self.contact(now)?;
+        Some(Rank::of(self.flags, &self.members))
     }
 
     /// Whether the node is in contact, and reports contact with all of `nodes`.
@@ -154,31 +189,47 @@ impl Candidacy {
     /// The time that remains of a probation of length `wait`; `None` without contact. A probation beyond
     /// `SHORT_WAIT` also needs unbroken contact.
     pub fn remaining(&self, wait: Span, now: Instant) -> Option<Span> {
-        let unbroken = if wait > SHORT_WAIT { wait } else { Span::ZERO };
-        Some((unbroken - self.contact(now)?).max(wait.min(SHORT_WAIT) - self.served))
+        let contact = self.contact(now)?;
+        let missing_contact = if wait > SHORT_WAIT { wait - contact } else { Span::ZERO };
+        let missing_answers = wait.min(SHORT_WAIT) - self.served;
+        Some(missing_contact.max(missing_answers))
     }
 
     /// How much longer the node keeps this one on probation; zero without contact.
     pub fn imposed(&self, now: Instant) -> Span {
-        self.contact(now).map_or(Span::ZERO, |_| self.imposed)
+        if self.contact(now).is_some() {
+            self.imposed
+        } else {
+            Span::ZERO
+        }
     }
 
     /// How long the node is known to have been running; `None` if there is no recent sign of it.
     pub fn running(&self, now: Instant) -> Option<Span> {
-        self.running.filter(|(_, last)| now.since(*last) <= INTEREST + self.slack).map(|(since, _)| now.since(since))
+        self.running?.duration(INTEREST + self.slack, now)
     }
 
-    /// Whether there have been signs of the node for a while without any two-way contact. The time since the latest sign
-    /// does not count, because the node may have exited.
+    /// Whether there have been signs of the node for a while without any two-way contact. The time since the latest
+    /// sign does not count, because the node may have exited.
     pub fn is_unreachable(&self, now: Instant) -> bool {
-        let Some((first, latest)) = self.running.filter(|_| self.running(now).is_some()) else { return false };
-        let since = self.contact.map_or(first, |(_, confirmed)| confirmed.max(first));
-        latest.since(since) > OUTSIDE_TIMEOUT + self.slack + self.delay
+        let Some(signs) = self.running else { return false };
+        if self.running(now).is_none() {
+            return false;
+        }
+        let without_contact_since = match self.contact {
+            Some(contact) => contact.latest.max(signs.first),
+            None => signs.first,
+        };
+        signs.latest.since(without_contact_since) > OUTSIDE_TIMEOUT + self.slack + self.delay
     }
 
     /// Like `is_unreachable`, but true only once while the node keeps running, so that it is logged once.
     pub fn take_unreachable(&mut self, now: Instant) -> bool {
-        self.is_unreachable(now) && !std::mem::replace(&mut self.reported, true)
+        if !self.is_unreachable(now) || self.reported {
+            return false;
+        }
+        self.reported = true;
+        true
     }
 
     pub fn poll_until(&mut self, until: Instant) {
@@ -192,18 +243,23 @@ impl Candidacy {
     /// Whether a status request is due, if requests are `periods` periods apart and the last status went out at `sent`.
     pub fn take_turn(&mut self, periods: u64, sent: Option<Instant>, now: Instant) -> bool {
         let is_due = periods == 1 || sent.is_none_or(|sent| now.since(sent) >= PERIOD * periods);
+
         // Extend the timeouts, so that the contact lasts until the answer to the next request. If requests become more
         // frequent, the extension shrinks by at most half with each request.
-        self.slack = (GAP * (periods - 1)).max(if is_due { self.slack / 2 } else { self.slack });
+        let needed_slack = GAP * (periods - 1);
+        let kept_slack = if is_due { self.slack / 2 } else { self.slack };
+        self.slack = needed_slack.max(kept_slack);
         is_due
     }
 
     /// Records a sign that the node is running, which does not prove two-way contact. The sign counts only while the
     /// node is being polled, because a node that gets no requests must not be reported as unreachable.
     pub fn on_sign(&mut self, now: Instant) {
-        let running = self.running(now);
-        self.reported &= running.is_some();
-        self.running = self.is_polled(now).then(|| (now - running.unwrap_or_default(), now));
+        let lasted = self.running(now);
+        if lasted.is_none() {
+            self.reported = false;
+        }
+        self.running = if self.is_polled(now) { Some(Series::continued(lasted, now)) } else { None };
     }
 
     /// Counts a request as unanswered, until `on_answer` makes up for it.
@@ -216,40 +272,65 @@ impl Candidacy {
     pub fn on_answer(&mut self, is_reply: bool, path: &Contact, terms: Terms, now: Instant) {
         self.delay = path.delay();
         let lasted = self.contact(now);
-        if self.contact.is_none_or(|(_, last)| now.since(last) > GAP.max(terms.stall_limit / 4) + self.slack) {
+
+        let long_silence = GAP.max(terms.stall_limit / 4) + self.slack;
+        if self.contact.is_none_or(|contact| now.since(contact.latest) > long_silence) {
             self.awoke = now;
         }
+
         // A node that wakes up answers all old requests at once. That covers at most half of a probation: if it runs
         // only for moments, a few such silences within its merge would exceed the stall limit.
-        let most = if path.answered < self.awoke { self.served.max(SHORT_WAIT / 2) } else { SHORT_WAIT * 3 / 2 };
+        let answers_old_request = path.answered < self.awoke;
+        let most = if answers_old_request { self.served.max(SHORT_WAIT / 2) } else { SHORT_WAIT * 3 / 2 };
         // In a large cluster, the requests of one of the two nodes serve both.
-        if is_reply || self.slack > Span::ZERO {
-            self.served = (self.served + PERIOD * 3 / 2 + self.slack / 3 + path.round_trip.latest()).min(most);
+        let is_large_cluster = self.slack > Span::ZERO;
+        if is_reply || is_large_cluster {
+            let earned = PERIOD * 3 / 2 + self.slack / 3 + path.round_trip.latest();
+            self.served = (self.served + earned).min(most);
         }
-        (self.contact, self.is_new) = (Some((now - lasted.unwrap_or_default(), now)), lasted.is_none());
+
+        self.contact = Some(Series::continued(lasted, now));
+        self.is_new = lasted.is_none();
     }
 
     /// Records the content of a fresh status. Returns the flags that are newly set; all flags count as new if the
     /// contact is new or the foreign node's ring has changed.
     pub fn on_status(&mut self, status: Status, own_ring: &[NodeId], now: Instant) -> u16 {
-        let is_known = !std::mem::take(&mut self.is_new) && self.members == status.members;
-        let raised = status.flags & !if is_known { self.flags } else { 0 };
+        let is_known = !self.is_new && self.members == status.members;
+        self.is_new = false;
+        let raised = if is_known { status.flags & !self.flags } else { status.flags };
+
         // An empty member list means that the sender still counts this node as a member of its ring.
         if status.members.is_empty() {
             self.contact = None;
         }
+
         let reaches_all = own_ring.iter().all(|node| status.hears.binary_search(node).is_ok());
-        self.reaches_since = reaches_all.then(|| self.reaches_since.filter(|_| is_known).unwrap_or(now));
+        if !reaches_all {
+            self.reaches_since = None;
+        } else if !is_known || self.reaches_since.is_none() {
+            self.reaches_since = Some(now);
+        }
+
         let is_accepted = status.flags & flag::ACCEPTED != 0;
-        self.accepted_since = is_accepted.then(|| self.accepted_since.filter(|_| is_known).unwrap_or(now));
+        if !is_accepted {
+            self.accepted_since = None;
+        } else if !is_known || self.accepted_since.is_none() {
+            self.accepted_since = Some(now);
+        }
+
         self.imposed = Span::from_millis(status.probation_ms.into());
-        (self.flags, self.members, self.hears) = (status.flags, status.members, status.hears);
+        self.flags = status.flags;
+        self.members = status.members;
+        self.hears = status.hears;
         raised
     }
 
     /// Discounts a `pause` of this node, so that it does not break the contact.
     pub fn excuse(&mut self, pause: Span, now: Instant) {
-        self.contact = self.contact.map(|(since, last)| (since, now.min(last + pause)));
+        if let Some(contact) = &mut self.contact {
+            contact.latest = now.min(contact.latest + pause);
+        }
     }
 
     /// Requires the foreign node to repeat the admission check, after this node's ring has changed or a merge has
@@ -280,7 +361,9 @@ mod tests {
         for (last_sign_ms, expected) in [(200, false), (2200, true)] {
             let mut candidacy = Candidacy::default();
             candidacy.poll_until(at(10_000));
-            (0..=last_sign_ms).step_by(200).for_each(|ms| candidacy.on_sign(at(ms)));
+            for ms in (0..=last_sign_ms).step_by(200) {
+                candidacy.on_sign(at(ms));
+            }
             assert_eq!(candidacy.is_unreachable(at(2500)), expected);
             assert!(!candidacy.is_unreachable(at(6000)));
         }

@@ -27,12 +27,22 @@ impl Discovery {
     /// Nodes are found by their merge-detects, and over knet only after a ping has brought the link up. corosync needs
     /// two pings for that, so the wait does not make this node later than corosync.
     pub fn on_rule(&mut self, rule: &QuorumRule, env: &Env) {
-        self.has_had_quorum |= rule.has_quorum();
-        let knet = env.config.failure.filter(|_| env.data_path.is_knet());
-        let ping_interval = knet.map_or(Span::ZERO, |FailureConfig { link_up: (interval, _), .. }| interval);
+        if rule.has_quorum() {
+            self.has_had_quorum = true;
+        }
+
+        let ping_interval = match env.config.failure {
+            Some(FailureConfig { link_up: (interval, _), .. }) if env.data_path.is_knet() => interval,
+            _ => Span::ZERO,
+        };
         let must_wait = rule.tie_holders.is_some() && !self.has_had_quorum;
-        self.time =
-            if must_wait { ping_interval.min(SEARCH_INTERVAL).max(env.config.merge * 3 / 2) } else { Span::ZERO };
+        if must_wait {
+            let until_link_is_up = ping_interval.min(SEARCH_INTERVAL);
+            let until_merge_detect = env.config.merge * 3 / 2;
+            self.time = until_link_is_up.max(until_merge_detect);
+        } else {
+            self.time = Span::ZERO;
+        }
     }
 }
 
@@ -41,13 +51,20 @@ impl Membership {
     pub(in crate::ring) fn discovery_left(&self, now: Instant) -> Span {
         let time = self.admission.discovery.time;
         if time == Span::ZERO {
-            return time;
+            return Span::ZERO;
         }
-        let found = self.peers.nodes(|node, it| it.contact(now).is_some() && !self.members.contains(&node));
+
+        let found =
+            self.peers.nodes(|node, candidacy| candidacy.contact(now).is_some() && !self.members.contains(&node));
         let reached = [&found[..], &self.members].concat();
-        let is_tie = self.rule.with_any_tie_holder().could_be_quorate(&reached) && !self.rule.is_majority(reached);
+        let could_be_quorate = self.rule.with_any_tie_holder().could_be_quorate(&reached);
+        let is_tie = could_be_quorate && !self.rule.is_majority(reached);
         let knows_the_latest_ring = found.iter().any(|node| self.peers[*node].candidacy.says(flag::QUORATE, now));
-        let newest = found.iter().filter_map(|node| self.peers[*node].candidacy.answering(now)).min();
-        newest.filter(|_| is_tie && !knows_the_latest_ring).map_or(Span::ZERO, |contact| time - contact)
+        let newest_contact = found.iter().filter_map(|node| self.peers[*node].candidacy.answering(now)).min();
+
+        if !is_tie || knows_the_latest_ring {
+            return Span::ZERO;
+        }
+        newest_contact.map_or(Span::ZERO, |contact| time - contact)
     }
 }

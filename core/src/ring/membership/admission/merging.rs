@@ -18,6 +18,7 @@ use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
 use crate::ring::membership::cause::Cause;
 use crate::ring::membership::contact::budget::Probation;
+use crate::ring::membership::contact::peers::Peer;
 use crate::ring::membership::statuses::Probe;
 use crate::ring::membership::totem::state::{Demand, State};
 use crate::ring::membership::Membership;
@@ -29,7 +30,7 @@ use crate::wire::status::{flag, Incarnation, Mark, Status};
 
 /// The time to agree on a merged ring, in addition to four join intervals and two round trips.
 const MERGE_TIMEOUT: Span = Span::from_millis(1200);
-/// The length of a candidate's promise to the members of a ring that it may join, beside the delay of the path. It
+/// The length of a candidate's promise to the members of a ring that it may join, plus the delay of the path. It
 /// must be shorter than `MERGE_TIMEOUT`: if the candidate has promised two rings and then joins one, its promise to the
 /// other has to expire before that merge times out.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
@@ -37,8 +38,14 @@ const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 impl Membership {
     /// The status flags that determine the rank of this node's ring.
     pub(in crate::ring) fn rank_flags(&self) -> u16 {
-        (flag::PROTECTED * u16::from(self.admission.is_protected()))
-            | (flag::QUORATE * u16::from(self.rule.has_quorum()))
+        let mut flags = 0;
+        if self.admission.is_protected() {
+            flags |= flag::PROTECTED;
+        }
+        if self.rule.has_quorum() {
+            flags |= flag::QUORATE;
+        }
+        flags
     }
 
     pub(in crate::ring) fn rank(&self) -> Rank {
@@ -55,12 +62,15 @@ impl Membership {
         proof: Proof,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
-        let (env, now) = (call.env, call.env.now);
+        let env = call.env;
+        let now = env.now;
         if !self.negotiation.is_leased {
             return None;
         }
         let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.shares_ring(*node));
         self.compare_config(from, &status, call);
+
+        // Either node may be a candidate of the other's ring, and so make promises to it.
         let renounces = status.flags & (flag::PROTECTED | flag::QUORATE) == 0;
         self.monitor.leases.on_host_status(from, run, renounces);
         if proof.is_answer && !renounces {
@@ -69,51 +79,97 @@ impl Membership {
         if self.rank_flags() != 0 {
             self.monitor.leases.on_candidate_status(from, proof.sent, &status);
         }
-        self.on_hearsay(status.members.iter().copied().filter(|_| is_disjoint), now);
-        let raised = self.peers.meet(from, run).candidacy.on_status(status, &self.members, now);
-        // A status shows whether its sender takes part in the merge only if it answers a request that was sent after
-        // the inviting join had been repeated. Before that, the sender may not have received the join. The proposer's
-        // promises can hold that join back for some time.
-        let (delay, permitted) = (self.peers[from].contact.delay(), self.round.permitted());
-        let has_answered = |merge: &Merge| {
-            let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
-            let invited = if merge.proposer == env.me { permitted } else { Some(merge.began) };
-            is_partner && invited.is_some_and(|at| proof.sent > at + env.config.join * 2 + delay)
-        };
+
+        if is_disjoint {
+            self.on_hearsay(status.members.iter().copied(), now);
+        }
+        let peer = self.peers.meet(from, run);
+        let raised_flags = peer.candidacy.on_status(status, &self.members, now);
         self.poll(from, INTEREST, now);
-        let is_willing = self.peers[from].candidacy.is_willing(self.state == State::Gather, now);
-        if !is_willing && self.admission.merge.as_ref().is_some_and(has_answered) {
+
+        let is_gathering = self.state == State::Gather;
+        let is_willing = self.peers[from].candidacy.is_willing(is_gathering, now);
+        if !is_willing && self.is_answer_to_merge(from, proof.sent, env) {
             self.abort_merge(env);
             return Some(Demand::Gather);
         }
-        if raised != 0 && self.peers[from].candidacy.rank(now) > Some(self.rank()) {
-            let hosts = self.peers[from].candidacy.members.clone();
-            for host in hosts.iter().copied().filter(|host| ![from, env.me].contains(host)) {
-                let is_ready = self.peers[host].candidacy.says(flag::READY, now);
-                let probe = if is_ready { Probe::UnlessInContact } else { Probe::Urgent };
-                self.probe(host, probe, call);
+
+        if raised_flags != 0 && self.peers[from].candidacy.rank(now) > Some(self.rank()) {
+            self.approach_ring_of(from, call);
+        }
+
+        if let Some(demand) = self.rescue(Occasion::Answer(from), env) {
+            return Some(demand);
+        }
+        if raised_flags & flag::ACCEPTED != 0 {
+            return self.admit(Trigger::Status, env);
+        }
+        None
+    }
+
+    /// Whether a status of the node `from` shows if that node takes part in the running merge. The status answers a
+    /// request that this node has `sent` at that time.
+    ///
+    /// The request must have been sent after the inviting join had been repeated. Before that, the node may not have
+    /// received the join. The proposer's promises can delay that join for some time.
+    fn is_answer_to_merge(&self, from: NodeId, sent: Instant, env: &Env) -> bool {
+        let Some(merge) = &self.admission.merge else { return false };
+        let is_proposer = merge.proposer == env.me;
+        let is_invited_by_this_node = is_proposer && merge.members.contains(&from);
+        if merge.proposer != from && !is_invited_by_this_node {
+            return false;
+        }
+
+        let invited = if is_proposer { self.round.permitted() } else { Some(merge.began) };
+        let delay = self.peers[from].contact.delay();
+        invited.is_some_and(|at| sent > at + env.config.join * 2 + delay)
+    }
+
+    /// Reacts to new flags of the node `from`, whose ring ranks above this node's: probes the other members of that
+    /// ring, and reports this node's progress to the members that could propose the merge.
+    fn approach_ring_of(&mut self, from: NodeId, call: &mut Call<'_>) {
+        let env = call.env;
+        let now = env.now;
+        let hosts = self.peers[from].candidacy.members.clone();
+        for &host in &hosts {
+            if host == from || host == env.me {
+                continue;
             }
-            let host = self.peers.host(self.rank(), now).filter(|host| hosts.first() == Some(host));
-            if host.is_some() && self.peers[from].candidacy.contact(now) == Some(Span::ZERO) {
-                // A rescue must know that this node now reaches all hosts. It is proposed by the representative, or by
-                // the next member if the representative is the one that has failed.
-                hosts.iter().take(2).for_each(|it| self.send_status(*it, 0, None, call));
-            } else if let Some(host) = host.filter(|host| self.is_accepted_by(*host, env)) {
+            let is_ready = self.peers[host].candidacy.says(flag::READY, now);
+            let probe = if is_ready { Probe::UnlessInContact } else { Probe::Urgent };
+            self.probe(host, probe, call);
+        }
+
+        let Some(representative) = self.peers.host(self.rank(), now) else { return };
+        if hosts.first() != Some(&representative) {
+            return;
+        }
+        let is_new_contact = self.peers[from].candidacy.contact(now) == Some(Span::ZERO);
+        if is_new_contact {
+            // A rescue must know that this node now reaches all hosts. It is proposed by the representative, or by
+            // the next member if the representative is the one that has failed.
+            for &host in hosts.iter().take(2) {
                 self.send_status(host, 0, None, call);
             }
+        } else if self.is_accepted_by(representative, env) {
+            self.send_status(representative, 0, None, call);
         }
-        let rescue = self.rescue(Occasion::Answer(from), env);
-        rescue.or_else(|| (raised & flag::ACCEPTED != 0).then(|| self.admit(Trigger::Status, env)).flatten())
     }
 
     /// Records which of the two nodes has an outdated `config_version`, if either has. As in corosync, a daemon that
     /// has not yet been on a ring with others must not join one with a newer configuration. Only a leased ring with a
     /// majority counts for that rule.
     fn compare_config(&mut self, node: NodeId, status: &Status, call: &mut Call<'_>) {
-        let (own, theirs) = (call.env.config_version, status.config_version);
-        if status.flags & flag::PROTECTED != 0 && !self.admission.has_merged() && (1..theirs).contains(&own) {
+        let own = call.env.config_version;
+        let theirs = status.config_version;
+        // A version of 0 means that none is configured.
+        let is_own_outdated = own != 0 && own < theirs;
+        let is_theirs_outdated = theirs != 0 && theirs < own;
+        let has_majority = status.flags & flag::PROTECTED != 0;
+
+        if is_own_outdated && has_majority && !self.admission.has_merged() {
             self.admission.newer_config = Some(theirs);
-        } else if (1..own).contains(&theirs) {
+        } else if is_theirs_outdated {
             let detail = format!("its config_version is {theirs}, not {own}");
             call.outputs.push_back(Observation::Departure { node, reason: Departure::Outdated, detail }.into());
         }
@@ -168,15 +224,21 @@ impl Membership {
         // synchronization that only waits for the quorum device. A stalled ring starts no merge either.
         let is_stable = match self.state {
             State::Settled => self.members.len() == 1 || !self.monitor.stalls.is_stalled(env.now),
-            _ => self.state == State::Synchronizing && self.monitor.sync.device,
+            State::Synchronizing => self.monitor.sync.device,
+            _ => false,
         };
         let is_candidate = self.peers.host(self.rank(), env.now).is_some();
-        if self.members.first() != Some(&env.me) || !is_stable || is_candidate {
+        let is_representative = self.members.first() == Some(&env.me);
+        if !is_representative || !is_stable || is_candidate {
             return None;
         }
+
         let guests = self.peers.select(&self.members, trigger, env.now);
         let members = union(&guests, &self.members);
-        (!guests.is_empty() && self.ask_permit(&members, env).is_ok()).then(|| self.propose_merge(members, env))
+        if guests.is_empty() || self.ask_permit(&members, env).is_err() {
+            return None;
+        }
+        Some(self.propose_merge(members, env))
     }
 
     pub(super) fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
@@ -196,7 +258,8 @@ impl Membership {
         let Env { me, now, .. } = *env;
         let rank = |node| if self.shares_ring(node) { Some(self.rank()) } else { self.peers[node].candidacy.rank(now) };
         let first_host = members.iter().copied().max_by_key(|node| (rank(*node), Reverse(*node)));
-        let proposer = first_host.filter(|_| deadline.is_none()).unwrap_or(me);
+        let proposer = if deadline.is_some() { me } else { first_host.unwrap_or(me) };
+
         self.admission.attempts.role = if self.members.contains(&proposer) { Role::Host } else { Role::Guest };
         self.admission.timer.set(now + PERIOD);
         self.admission.merge = Some(Merge { members, began: now, proposer, deadline });
@@ -232,41 +295,67 @@ impl Membership {
 
     /// Handles the closed join of a member or guest, which may start or abort a merge on this node.
     pub(in crate::ring) fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
-        let (env, members) = (call.env, self.members.clone());
-        let (remaining, is_rescue) =
-            (self.remaining(env.me), self.is_losing_majority(env.me) || self.reprieve(env.me, env.now).is_some());
+        let env = call.env;
+        let installed_members = self.members.clone();
+        let remaining = self.remaining(env.me);
+        // This must be evaluated before `demanded` is set, because that ends a reprieve.
+        let is_rescue = self.is_losing_majority(env.me) || self.reprieve(env.me, env.now).is_some();
         if join.proc == remaining {
-            // The sender's wait has ended, and so ends this node's.
+            // The sender no longer waits for the rejected members, so this node stops waiting too.
             self.admission.demanded.clone_from(&remaining);
         }
-        let is_guest = |node: &&NodeId| !remaining.contains(node);
-        let is_replacement = join.proc.iter().filter(is_guest).all(|node| self.can_replace(*node));
-        let is_admissible = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
-        match &self.admission.merge {
-            // If the proposer's join lists a different ring than the merged one, the merge is aborted. Such a join from
-            // any other node aborts the merge only at the proposer, and not in a rescue: there the other members
-            // propose a ring without guests until they get the proposer's join.
-            Some(merge)
-                if merge.proposer != join.from && (merge.proposer != env.me || self.monitor.leases.has_rejected()) => {}
-            Some(merge) if merge.members != join.proc => self.abort_merge(env),
+
+        let mut guests = join.proc.iter().filter(|node| !remaining.contains(node));
+        let is_replacement = guests.all(|node| self.can_replace(*node));
+        if let Some(merge) = &self.admission.merge {
+            if self.is_aborted_by(merge, join, env.me) {
+                self.abort_merge(env);
+            }
+        } else if mark.has(flag::MERGES) {
             // Follow a merge that another member has begun. In a rescue only the join of the lowest remaining member
             // counts, or two members would keep restarting each other's failed merge.
-            None if mark.has(flag::MERGES)
-                && (self.is_operational() || is_replacement || is_rescue && remaining.first() == Some(&join.from))
-                && join.proc.len() > remaining.len()
-                && remaining.iter().all(|node| join.proc.contains(node))
-                && join.proc.iter().filter(is_guest).all(is_admissible) =>
-            {
+            let leads_rescue = is_rescue && remaining.first() == Some(&join.from);
+            let may_follow = self.is_operational() || is_replacement || leads_rescue;
+            if may_follow && self.is_admissible(&join.proc, &remaining, env.now) {
                 self.begin_merge(union(&join.proc, &[]), None, env);
             }
-            _ => {}
         }
+
         // If the sender has abandoned the newest leased ring without ever receiving its regular token, no node has
         // installed that ring, because that token must visit every member first. Fall back to the members of the
         // installed one.
         if !self.is_operational() && mark.ring_seq < self.confirmed().seq {
-            self.reject_members(|node| !members.contains(&node), Cause::Omitted, call);
+            self.reject_members(|node| !installed_members.contains(&node), Cause::Omitted, call);
         }
+    }
+
+    /// Whether a join aborts the running `merge`.
+    ///
+    /// If the proposer's join lists a different ring than the merged one, the merge is aborted. Such a join from any
+    /// other node aborts the merge only at the proposer, and not in a rescue: there the other members propose a ring
+    /// without guests until they get the proposer's join.
+    fn is_aborted_by(&self, merge: &Merge, join: &Join, me: NodeId) -> bool {
+        if merge.proposer == join.from {
+            return merge.members != join.proc;
+        }
+        if merge.proposer != me {
+            return false;
+        }
+        let is_rescue = self.monitor.leases.has_rejected();
+        !is_rescue && merge.members != join.proc
+    }
+
+    /// Whether the `proposed` ring consists of all `remaining` members and at least one guest, and every guest is a
+    /// foreign node that is in contact.
+    fn is_admissible(&self, proposed: &[NodeId], remaining: &[NodeId], now: Instant) -> bool {
+        if proposed.len() <= remaining.len() {
+            return false;
+        }
+        if !remaining.iter().all(|node| proposed.contains(node)) {
+            return false;
+        }
+        let mut guests = proposed.iter().filter(|node| !remaining.contains(node));
+        guests.all(|node| !self.watches(*node) && self.peers.is_in_contact(*node, now))
     }
 
     /// Abandons a merge. The host ring charges the lost time to the guests' stall budgets, unless a member has been
@@ -276,12 +365,16 @@ impl Membership {
         self.admission.attempts.has_failed = true;
         // A member that has followed the merge drops the commit token of another ring until it gets this node's join.
         self.round.forget_joins();
-        let blames =
-            self.admission.attempts.role == Role::Host && self.round.is_closed() && !self.monitor.leases.has_rejected();
-        for node in Vec::from_iter(members.into_iter().filter(|node| !self.shares_ring(*node))) {
+
+        let is_host = self.admission.attempts.role == Role::Host;
+        let are_guests_to_blame = is_host && self.round.is_closed() && !self.monitor.leases.has_rejected();
+        for node in members {
+            if self.shares_ring(node) {
+                continue;
+            }
             let peer = self.peers.entry(node);
             peer.candidacy.start_over();
-            if blames {
+            if are_guests_to_blame {
                 peer.candidacy.discard_contact();
                 peer.budget.charge(env.now.since(began), env.stall_budget(), env.now);
                 peer.budget.on_removal(Probation::ByBudget);
@@ -291,47 +384,84 @@ impl Membership {
 
     /// Runs periodically: polls the foreign nodes, aborts a merge that has failed, and admits accepted candidates.
     pub(in crate::ring) fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
-        let (env, now, rank) = (call.env, call.env.now, self.rank());
-        if self.admission.merge.is_some() || self.peers.iter().any(|(_, peer)| peer.candidacy.is_polled(now)) {
-            // Requests at fixed intervals could all fall into the outages of a link that flaps.
-            let is_lossy =
-                self.peers.iter().any(|(_, it)| it.candidacy.is_polled(now) && it.contact.backoff > Span::ZERO);
-            let period = if is_lossy { PERIOD / 8 + Jitter::new(now.0).below(PERIOD * 7 / 4) } else { PERIOD };
-            self.admission.timer.set(now + period);
-        }
+        let env = call.env;
+        let now = env.now;
+        self.schedule_foreign_check(now);
+
         if let Some(terms) = self.exchange_terms(env) {
             self.peers.defer_lossy(&self.members, &self.rule, terms, now);
         }
-        for node in self.peers.take_due(self.members.len(), self.peers.host(rank, now), now) {
+        let host = self.peers.host(self.rank(), now);
+        let due = self.peers.take_due(self.members.len(), host, now);
+        for node in due {
             self.request_status(node, call);
         }
-        if let Some(Merge { members, began, deadline, .. }) = &self.admission.merge {
-            deadline.filter(|at| *at > now).inspect(|at| self.admission.timer.hasten(*at));
-            let is_late =
-                self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + OUTSIDE_TIMEOUT);
-            let are_all_heard =
-                members.iter().all(|node| self.shares_ring(*node) || self.peers.is_in_contact(*node, now));
-            return (is_late || !are_all_heard).then(|| {
-                self.abort_merge(env);
-                Demand::Gather
-            });
+
+        if self.admission.merge.is_some() {
+            return self.check_merge(env);
         }
+
         for (node, peer) in self.peers.iter_mut() {
             if peer.candidacy.take_unreachable(now) {
                 log(call.outputs, LogLevel::Warning, notices::unreachable(node));
             }
         }
-        // If a candidate cannot reach some member, that member learns of the candidate only from this node's status. A
-        // status request carries that status, so send the member one. Until the next ring is installed, the members
-        // still include those that have gone.
-        let candidates = self.peers.nodes(|_, it| it.contact(now) > Some(GAP) && it.rank(now) < Some(rank));
-        for member in self.members.clone().into_iter().filter(|member| *member != env.me) {
-            let is_unheard = candidates.iter().any(|node| !self.peers[*node].candidacy.hears_all(&[member], now));
-            if is_unheard && self.shares_ring(member) {
+        self.introduce_candidates(call);
+        self.admit(Trigger::Timer, env)
+    }
+
+    /// Schedules the next `check_foreign`, unless there is neither a merge nor a foreign node to poll.
+    fn schedule_foreign_check(&mut self, now: Instant) {
+        let is_polled = |peer: &Peer| peer.candidacy.is_polled(now);
+        if self.admission.merge.is_none() && !self.peers.iter().any(|(_, peer)| is_polled(peer)) {
+            return;
+        }
+
+        // Requests at fixed intervals could all fall into the outages of a link that flaps.
+        let is_lossy = self.peers.iter().any(|(_, peer)| is_polled(peer) && peer.contact.backoff > Span::ZERO);
+        let period = if is_lossy { PERIOD / 8 + Jitter::new(now.0).below(PERIOD * 7 / 4) } else { PERIOD };
+        self.admission.timer.set(now + period);
+    }
+
+    /// Aborts the running merge if its nodes have not agreed in time, or if contact with one of them is lost.
+    fn check_merge(&mut self, env: &Env) -> Option<Demand> {
+        let now = env.now;
+        let merge = self.admission.merge.as_ref()?;
+        if let Some(deadline) = merge.deadline {
+            if deadline > now {
+                self.admission.timer.hasten(deadline);
+            }
+        }
+
+        let deadline = merge.deadline.unwrap_or(merge.began + env.config.token + OUTSIDE_TIMEOUT);
+        let is_late = self.state == State::Gather && now >= deadline;
+        let is_reached = |node: &NodeId| self.shares_ring(*node) || self.peers.is_in_contact(*node, now);
+        let are_all_reached = merge.members.iter().all(is_reached);
+        if !is_late && are_all_reached {
+            return None;
+        }
+        self.abort_merge(env);
+        Some(Demand::Gather)
+    }
+
+    /// Sends a status request to each member that some candidate cannot reach. Such a member learns of the candidate
+    /// only from this node's status, which the request carries.
+    fn introduce_candidates(&mut self, call: &mut Call<'_>) {
+        let Env { me, now, .. } = *call.env;
+        let own_rank = self.rank();
+        let candidates =
+            self.peers.nodes(|_, other| other.contact(now) > Some(GAP) && other.rank(now) < Some(own_rank));
+
+        for member in self.members.clone() {
+            if member == me {
+                continue;
+            }
+            let is_unreached = candidates.iter().any(|node| !self.peers[*node].candidacy.hears_all(&[member], now));
+            // Until the next ring is installed, `members` still includes the nodes that have left this ring.
+            if is_unreached && self.shares_ring(member) {
                 self.request_status(member, call);
             }
         }
-        self.admit(Trigger::Timer, env)
     }
 }
 

@@ -17,6 +17,7 @@ use crate::ring::membership::cause::Cause;
 use crate::ring::membership::lease::Member;
 use crate::ring::membership::totem::state::State;
 use crate::ring::membership::Membership;
+use crate::ring::terms::Terms;
 use crate::time::Instant;
 use crate::wire::status::flag;
 
@@ -29,27 +30,64 @@ pub struct Reprieve {
 }
 
 impl Membership {
+    /// The reprieve that is running, if there is one.
     pub(in crate::ring) fn reprieve(&self, me: NodeId, now: Instant) -> Option<Reprieve> {
-        let (leases, terms) = (&self.monitor.leases, self.monitor.leases.terms?);
-        let is_final = |member: &Member| matches!(member.rejected, Some(Cause::Left | Cause::Resigned));
-        let is_possible = self.state == State::Gather && self.is_closed() && self.rule.has_quorum();
-        if !is_possible || leases.all().any(|(_, member)| is_final(member)) {
+        let leases = &self.monitor.leases;
+        let terms = leases.terms?;
+        let is_in_closed_gather = self.state == State::Gather && self.is_closed();
+        if !is_in_closed_gather || !self.rule.has_quorum() {
             return None;
         }
-        let remaining = Some(self.remaining(me)).filter(|ring| *ring != self.admission.demanded)?;
+        let is_final = |member: &Member| matches!(member.rejected, Some(Cause::Left | Cause::Resigned));
+        if leases.all().any(|(_, member)| is_final(member)) {
+            return None;
+        }
+        let remaining = self.remaining(me);
+        if remaining == self.admission.demanded {
+            return None;
+        }
+
         let reprieve = if self.rule.could_be_quorate(&remaining) {
-            // A majority that was not paused has not missed its own removal, so the others have really left.
-            let surprised = self.monitor.surprised().filter(|_| !self.rule.is_majority(remaining));
-            let awaited = leases.nodes(|member| member.rejected.is_some_and(|cause| cause != Cause::Ended));
-            Reprieve { until: self.monitor.resumed().max(surprised)? + terms.round(), awaited }
+            self.reprieve_after_pause(&remaining, terms)?
         } else {
-            let awaited = leases.nodes(|member| matches!(member.rejected, Some(Cause::Ended | Cause::Reported(_))));
-            let lapses = awaited.iter().filter_map(|node| leases.get(*node)).map(|it| leases.lapses_at(it, terms));
-            // A successor that has quorum without this node will not take its old place.
-            let would_suffice = self.rule.could_be_quorate(&[&remaining[..], &awaited].concat())
-                && !awaited.iter().any(|node| self.peers[*node].candidacy.says(flag::QUORATE, now));
-            Reprieve { until: lapses.chain(leases.expiry(me, &self.rule)).min().filter(|_| would_suffice)?, awaited }
+            self.reprieve_after_crash(&remaining, terms, me, now)?
         };
-        (reprieve.until > now && !reprieve.awaited.is_empty()).then_some(reprieve)
+        if reprieve.until <= now || reprieve.awaited.is_empty() {
+            return None;
+        }
+        Some(reprieve)
+    }
+
+    /// The reprieve for the members that have removed this node while it was paused. It may have ended already.
+    fn reprieve_after_pause(&self, remaining: &[NodeId], terms: Terms) -> Option<Reprieve> {
+        let mut surprised = self.monitor.surprised();
+        // A majority that was not paused has not missed its own removal, so the others have really left.
+        if surprised.is_some() && self.rule.is_majority(remaining.iter().copied()) {
+            surprised = None;
+        }
+
+        let awaited = self.monitor.leases.nodes(|member| member.rejected.is_some_and(|cause| cause != Cause::Ended));
+        let began = self.monitor.resumed().max(surprised)?;
+        Some(Reprieve { until: began + terms.round(), awaited })
+    }
+
+    /// The reprieve for crashed daemons whose votes the `remaining` members need. It may have ended already.
+    fn reprieve_after_crash(&self, remaining: &[NodeId], terms: Terms, me: NodeId, now: Instant) -> Option<Reprieve> {
+        let leases = &self.monitor.leases;
+        let awaited = leases.nodes(|member| matches!(member.rejected, Some(Cause::Ended | Cause::Reported(_))));
+
+        // A restarted daemon that has quorum without this node will not take its old place.
+        let has_own_quorum = |node: &NodeId| self.peers[*node].candidacy.says(flag::QUORATE, now);
+        let restored_ring = [remaining, &awaited].concat();
+        let would_suffice = self.rule.could_be_quorate(&restored_ring) && !awaited.iter().any(has_own_quorum);
+
+        let awaited_members = awaited.iter().filter_map(|node| leases.get(*node));
+        let lapses = awaited_members.map(|member| leases.lapses_at(member, terms));
+        let own_expiry = leases.expiry(me, &self.rule);
+        let until = lapses.chain(own_expiry).min()?;
+        if !would_suffice {
+            return None;
+        }
+        Some(Reprieve { until, awaited })
     }
 }

@@ -7,7 +7,7 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::candidacy::PERIOD;
+use super::candidacy::{Candidacy, PERIOD};
 use crate::ring::membership::totem::state::State;
 use crate::ring::membership::Membership;
 use crate::time::{Instant, Span};
@@ -32,9 +32,12 @@ impl Reunion {
         self.former.retain(|former| *former != node);
     }
 
-    /// A ring was installed. Unless it `withholds` quorum, the next one that could have it may wait again.
-    pub fn on_install(&mut self, withholds: bool) {
-        self.until.take_if(|_| !withholds);
+    /// Called when a ring has been installed that must withhold quorum for the time `owed`. If that time is zero, the
+    /// wait is over, and the next ring that could be quorate may wait again.
+    pub fn on_install(&mut self, owed: Span) {
+        if owed == Span::ZERO {
+            self.until = None;
+        }
     }
 
     fn lacks_former(&self, members: &[NodeId]) -> bool {
@@ -46,20 +49,28 @@ impl Membership {
     /// For how long a ring of these `members`, to which this node commits, must withhold quorum.
     pub(in crate::ring) fn reunion_wait(&mut self, members: &[NodeId], now: Instant) -> Span {
         let others = || members.iter().map(|node| &self.peers[*node].candidacy);
-        let is_protected = self.admission.is_protected();
-        let reunion = &mut self.admission.reunion;
+
         // A node that waits for its quorum device still reports the quorum of an earlier ring.
-        if others().any(|it| it.says(flag::QUORATE, now) && !it.says(flag::DEVICE, now)) {
-            reunion.former.clear();
+        let has_quorum = |other: &Candidacy| other.says(flag::QUORATE, now) && !other.says(flag::DEVICE, now);
+        if others().any(has_quorum) {
+            self.admission.reunion.former.clear();
         }
-        if !self.rule.lacks_quorum() || !self.rule.could_be_quorate(members) || !reunion.lacks_former(members) {
+
+        let regains_quorum = self.rule.lacks_quorum() && self.rule.could_be_quorate(members);
+        if !regains_quorum || !self.admission.reunion.lacks_former(members) {
             return Span::ZERO;
         }
+
         // A node that joins a majority leaves the wait to its members, or each newcomer would prolong it.
-        if !is_protected && !others().any(|it| it.says(flag::PROTECTED, now)) {
-            let contact = others().filter_map(|it| it.answering(now)).min().unwrap_or_default();
-            // If the admission has been slow, the others may be right behind.
-            reunion.until.get_or_insert(now + (REUNION - contact).max(PERIOD * 2));
+        let includes_majority = self.admission.is_protected() || others().any(|other| other.says(flag::PROTECTED, now));
+        let reunion = &mut self.admission.reunion;
+        if !includes_majority {
+            let newest_contact = others().filter_map(|other| other.answering(now)).min().unwrap_or_default();
+            // If the admission has been slow, the absent nodes may be about to arrive, so some wait always remains.
+            let wait = (REUNION - newest_contact).max(PERIOD * 2);
+            if reunion.until.is_none() {
+                reunion.until = Some(now + wait);
+            }
         }
         reunion.until.map_or(Span::ZERO, |until| until.since(now))
     }
@@ -67,19 +78,23 @@ impl Membership {
     /// Follows the quorum rule. The vote of a quorum device can make a ring quorate without any merge, so a ring that
     /// lacks only that vote suspends quorum in advance, and waits from when it arrives.
     pub(in crate::ring) fn follow_votes(&mut self, now: Instant) {
-        let (rule, reunion) = (&self.rule, &mut self.admission.reunion);
-        if let Some(former) = rule.quorate_members.clone().filter(|_| rule.has_quorum()) {
-            *reunion = Reunion { former, until: None };
+        let rule = &self.rule;
+        if rule.has_quorum() {
+            let former = rule.quorate_members.clone().unwrap_or_default();
+            self.admission.reunion = Reunion { former, until: None };
         }
-        if self.state == State::Settled {
-            let may_wait = self.negotiation.is_leased && rule.depends_on_device(&self.members);
-            let must_wait = may_wait && rule.lacks_quorum() && reunion.lacks_former(&self.members);
-            let was_awaiting_vote = self.monitor.leases.awaits_vote();
-            self.monitor.leases.set_awaits_vote(must_wait && !rule.has_votes);
-            if was_awaiting_vote && must_wait && rule.has_votes {
-                self.monitor.leases.withhold_until(now + REUNION);
-                self.peers.lenient_until = now + REUNION;
-            }
+        if self.state != State::Settled {
+            return;
+        }
+
+        let may_wait = self.negotiation.is_leased && rule.depends_on_device(&self.members);
+        let must_wait = may_wait && rule.lacks_quorum() && self.admission.reunion.lacks_former(&self.members);
+        let has_vote_arrived = self.monitor.leases.awaits_vote() && rule.has_votes;
+
+        self.monitor.leases.set_awaits_vote(must_wait && !rule.has_votes);
+        if must_wait && has_vote_arrived {
+            self.monitor.leases.withhold_until(now + REUNION);
+            self.peers.lenient_until = now + REUNION;
         }
     }
 }

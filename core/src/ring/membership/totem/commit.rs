@@ -221,7 +221,7 @@ impl Membership {
     fn install_leases(&mut self, env: &Env, outputs: &mut Outputs) {
         let (owed, is_alone) = (self.monitor.leases.owed(), self.members.len() == 1);
         self.monitor.leases.on_install(is_alone, env.now);
-        self.admission.reunion.on_install(owed > Span::ZERO);
+        self.admission.reunion.on_install(owed);
         self.peers.lenient_until = env.now + owed.min(REUNION);
         self.monitor.leases.record(env.now, outputs);
         if owed > Span::ZERO && self.rule.quorate_members.is_some() && self.rule.could_be_quorate(&self.members) {
