@@ -54,8 +54,10 @@ pub struct Budget {
     removed: Option<Instant>,
     /// How many of its returns in a row have lasted only briefly.
     brief_returns: u32,
-    /// The probation of a node that flaps, and until when it applies.
-    damping: (Span, Instant),
+    /// The probation of a node that flaps; zero for any other node.
+    damping: Span,
+    /// Until when that probation applies in full.
+    damped_until: Instant,
 }
 
 impl Budget {
@@ -68,13 +70,22 @@ impl Budget {
     pub fn charge(&mut self, stall: Span, size: Option<Span>, now: Instant) -> bool {
         let level = self.level_at(now - stall);
         if level == Span::ZERO {
-            (self.stalls, self.longest, self.rest) = Default::default();
+            self.stalls = 0;
+            self.longest = [Span::ZERO; 2];
+            self.rest = Span::ZERO;
         }
+
         let mut three = [self.longest[0], self.longest[1], stall];
         three.sort_unstable();
-        (self.stalls, self.longest, self.rest) = (self.stalls + 1, [three[1], three[2]], self.rest + three[0]);
+        let [shortest, middle, longest] = three;
+        self.stalls += 1;
+        self.longest = [middle, longest];
+        self.rest = self.rest + shortest;
+
         let capacity = size.map_or(REPORTED_MAX, |size| size * 2);
-        (self.level, self.charged_at) = ((level + stall).min(capacity), now);
+        self.level = (level + stall).min(capacity);
+        self.charged_at = now;
+
         self.is_exhausted = size.is_some_and(|size| self.level >= size && self.rest >= size / REST_DIVISOR);
         self.is_exhausted
     }
@@ -91,25 +102,51 @@ impl Budget {
     /// time, corosync would rarely take it back. After two such returns, its probation is therefore that time too. It
     /// later falls by a third, to the least that libknet can take, so that the node returns if it ever would there.
     pub fn on_loss(&mut self, stayed: Span, link_up: Span, now: Instant) {
-        let has_returned = self.removed.replace(now).is_some_and(|at| now.since(at) < REMEMBERED);
-        self.brief_returns = if has_returned && stayed < link_up { self.brief_returns + 1 } else { 0 };
-        self.damping = if self.brief_returns >= 2 { (link_up, now + link_up * 5) } else { Default::default() };
+        let has_returned = self.removed.is_some_and(|at| now.since(at) < REMEMBERED);
+        self.removed = Some(now);
+
+        if has_returned && stayed < link_up {
+            self.brief_returns += 1;
+        } else {
+            self.brief_returns = 0;
+        }
+
+        if self.brief_returns >= 2 {
+            self.damping = link_up;
+            self.damped_until = now + link_up * 5;
+        } else {
+            self.end_damping();
+        }
     }
 
     pub fn on_admission(&mut self) {
-        (self.wait, self.is_exhausted, self.damping) = Default::default();
+        self.wait = Span::ZERO;
+        self.is_exhausted = false;
+        self.end_damping();
+    }
+
+    fn end_damping(&mut self) {
+        self.damping = Span::ZERO;
+        self.damped_until = Instant(0);
     }
 
     /// The node's probation.
     pub fn wait(&self, now: Instant) -> Span {
-        let (link_up, until) = self.damping;
         let is_recent = self.removed.is_some_and(|at| now.since(at) < REMEMBERED / 2);
-        self.wait.max(if now < until { link_up } else { link_up * 2 / 3 } * u64::from(is_recent))
+        if !is_recent {
+            return self.wait;
+        }
+        let damping = if now < self.damped_until { self.damping } else { self.damping * 2 / 3 };
+        self.wait.max(damping)
     }
 
     /// The number of the node's recent stalls, and the current level of the bucket.
     pub fn charges(&self, now: Instant) -> (u32, Span) {
-        Some((self.stalls, self.level_at(now))).filter(|(_, level)| *level > Span::ZERO).unwrap_or_default()
+        let level = self.level_at(now);
+        if level == Span::ZERO {
+            return (0, Span::ZERO);
+        }
+        (self.stalls, level)
     }
 }
 
@@ -122,12 +159,16 @@ mod tests {
     /// Charges stalls, given as (ms since the previous stall, ms of the stall). Returns the time in ms at which the
     /// budget is used up, if it is.
     fn exhausted_at(stalls: &[(u64, u64)]) -> Option<u64> {
-        let (mut budget, mut now) = (Budget::default(), Instant(0));
-        let is_last = |(calm, stall): &&(u64, u64)| {
+        let mut budget = Budget::default();
+        let mut now = Instant(0);
+        for &(calm, stall) in stalls {
             now = now + Span::from_millis(calm + stall);
-            budget.charge(Span::from_millis(*stall), BUDGET, now)
-        };
-        stalls.iter().find(is_last).is_some().then(|| now.since(Instant(0)).as_millis())
+            let is_exhausted = budget.charge(Span::from_millis(stall), BUDGET, now);
+            if is_exhausted {
+                return Some(now.since(Instant(0)).as_millis());
+            }
+        }
+        None
     }
 
     #[test]
@@ -153,7 +194,8 @@ mod tests {
 
     #[test]
     fn a_node_waits_as_long_as_libknet_after_two_brief_returns() {
-        let (mut budget, ms) = (Budget::default(), Span::from_millis);
+        let mut budget = Budget::default();
+        let ms = Span::from_millis;
         let waits = [(10, 500), (20, 500), (30, 500), (40, 4000)].map(|(second, stayed)| {
             let now = Instant(0) + ms(second * 1000);
             budget.on_loss(ms(stayed), ms(3000), now);

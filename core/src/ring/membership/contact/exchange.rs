@@ -115,13 +115,19 @@ impl Contact {
     /// the two nodes ends at `deadline`. An answer from before the ring's last `progress` does not count, because only
     /// requests can show which member causes the new stall.
     pub fn is_backing_off(&self, progress: Instant, deadline: Instant, now: Instant) -> bool {
-        self.has_just_sent(now) || self.answered > progress && self.has_lasting_answer(deadline, now)
+        if self.has_just_sent(now) {
+            return true;
+        }
+        let is_answer_from_this_stall = self.answered > progress;
+        is_answer_from_this_stall && self.has_lasting_answer(deadline, now)
     }
 
     /// Whether any status has left within the spacing. A reply renews the promises as well as a request does, so it
     /// may replace every other request.
     fn has_just_sent(&self, now: Instant) -> bool {
-        self.sent.is_some_and(|sent| now.since(sent) < self.spacing) && now.since(self.asked) < self.spacing * 2
+        let has_sent = self.sent.is_some_and(|sent| now.since(sent) < self.spacing);
+        let has_asked = now.since(self.asked) < self.spacing * 2;
+        has_sent && has_asked
     }
 
     /// Whether the last request has an answer that still lasts. A path that loses requests may limit its packet rate,
@@ -135,40 +141,60 @@ impl Contact {
     /// Sets the longest backoff, because the path limits its packet rate.
     pub fn slow_down(&mut self, terms: Terms, now: Instant) {
         self.backoff = terms.ticks(BACKOFF_TICKS);
-        (self.spacing, self.limited) = (self.spacing.max(self.backoff), now + terms.round());
+        self.spacing = self.spacing.max(self.backoff);
+        self.limited = now + terms.round();
     }
 
     /// Records a request. A healthy ring sends none, so trouble that has ended a failure timeout ago is forgotten here.
     pub fn on_request(&mut self, terms: Option<Terms>, now: Instant) {
-        if self.limited <= now && terms.is_none_or(|terms| now.since(self.asked) > terms.timeout) {
-            (self.backoff, self.spacing, self.unanswered) = Default::default();
+        let is_limited = now < self.limited;
+        let has_been_calm = terms.is_none_or(|terms| now.since(self.asked) > terms.timeout);
+        if !is_limited && has_been_calm {
+            self.backoff = Span::ZERO;
+            self.spacing = Span::ZERO;
+            self.unanswered = 0;
             self.round_trip.forget_peak();
         }
-        self.awaited = if self.unanswered == 0 { now } else { self.awaited };
-        (self.asked, self.unanswered) = (now, self.unanswered.saturating_add(1));
+
+        if self.unanswered == 0 {
+            self.awaited = now;
+        }
+        self.asked = now;
+        self.unanswered = self.unanswered.saturating_add(1);
     }
 
     /// Records that a new status has arrived. The path is not cut, so unanswered requests may be waiting in a queue.
     /// Their age then stands for the round trip, which only a reply can measure.
     fn on_sign(&mut self, terms: Option<Terms>, now: Instant) {
-        if let Some(terms) = terms.filter(|_| self.unanswered > 0) {
-            self.spacing = self.spacing.max(now.since(self.awaited).min(terms.ticks(BACKOFF_TICKS)));
+        let Some(terms) = terms else { return };
+        if self.unanswered > 0 {
+            let open_round_trip = now.since(self.awaited).min(terms.ticks(BACKOFF_TICKS));
+            self.spacing = self.spacing.max(open_round_trip);
         }
     }
 
     /// Records the reply to the frame that this node `sent`. The backoff grows if that frame was the last request, and
     /// an earlier one got no reply. An outage is no sign of a limited rate, and ends the backoff.
     fn on_reply(&mut self, sent: Instant, terms: Option<Terms>, now: Instant) {
-        let has_loss = std::mem::take(&mut self.unanswered) > 1 && sent >= self.asked;
-        self.backoff = match terms.filter(|terms| sent.since(self.replied) < terms.round()) {
-            _ if now < self.limited => self.backoff,
-            Some(terms) if has_loss => (self.backoff + terms.ticks(1)).min(terms.ticks(BACKOFF_TICKS)),
-            Some(terms) => self.backoff - terms.ticks(1) / 4,
-            None => Span::ZERO,
-        };
+        let has_loss = self.unanswered > 1 && sent >= self.asked;
+        self.unanswered = 0;
+
+        let is_limited = now < self.limited;
+        if !is_limited {
+            let since_last_reply = sent.since(self.replied);
+            self.backoff = match terms {
+                None => Span::ZERO,
+                Some(terms) if since_last_reply >= terms.round() => Span::ZERO,
+                Some(terms) if has_loss => (self.backoff + terms.ticks(1)).min(terms.ticks(BACKOFF_TICKS)),
+                Some(terms) => self.backoff - terms.ticks(1) / 4,
+            };
+        }
+
+        let round_trip = now.since(sent);
+        let longest = terms.map_or(Span::ZERO, longest_spacing);
         self.replied = sent;
-        self.round_trip.record(now.since(sent));
-        self.spacing = self.backoff.max(now.since(sent)).min(terms.map_or(Span::ZERO, longest_spacing));
+        self.round_trip.record(round_trip);
+        self.spacing = self.backoff.max(round_trip).min(longest);
     }
 
     /// Whether each side still has a stamp of the other that is recent enough to echo.
@@ -222,41 +248,66 @@ impl Exchange {
         terms: Option<Terms>,
         now: Instant,
     ) -> Receipt {
-        let (max_age, longest_promise) = (echo_age(terms), terms.map_or(Span(0), Terms::longest_promise));
-        let sent = (self.offset..=self.last_stamp).contains(&status.echo).then(|| Instant(status.echo - self.offset));
         let same_incarnation = contact.heard.is_some() && contact.incarnation == run;
-        if status.stamp == contact.echo.stamp || same_incarnation && status.stamp <= contact.newest {
+        let is_repeated = status.stamp == contact.echo.stamp;
+        let is_overtaken = same_incarnation && status.stamp <= contact.newest;
+        if is_repeated || is_overtaken {
             return Receipt::Duplicate;
         }
-        let echo = Echo { stamp: status.stamp, incarnation: run, arrived: now, is_fresh: false };
-        let age = max_age.max(Span::from_millis(status.promise_ms.into()).min(longest_promise));
+
         // Accept a status from another incarnation only if it echoes a later stamp than any fresh status so far. That
         // excludes an earlier run of the peer's daemon, which cannot have seen a later stamp than its successor.
-        let Some(sent) = sent.filter(|sent| now.since(*sent) <= age && (same_incarnation || *sent > contact.answered))
-        else {
+        let is_from_latest_run = |sent: &Instant| same_incarnation || *sent > contact.answered;
+        let proven = self.valid_echo(status, terms, now).filter(is_from_latest_run);
+        let echo = Echo { stamp: status.stamp, incarnation: run, arrived: now, is_fresh: false };
+        let Some(sent) = proven else {
             if !contact.is_current(terms, now) {
                 contact.echo = echo;
                 contact.on_sign(terms, now);
             }
             return Receipt::Unproven;
         };
+
         // Late answers may have been the fault of the previous daemon, and not of the path.
         if !same_incarnation {
             contact.round_trip = RoundTrip::default();
         }
         contact.answered = contact.answered.max(sent);
+
         // Only a reply measures the round trip. A request, which has an odd `replies` count, echoes a stamp that
         // arrived some time ago.
-        if sent > contact.replied && status.replies.is_multiple_of(2) {
+        let is_reply = status.replies.is_multiple_of(2);
+        if is_reply && sent > contact.replied {
             contact.on_reply(sent, terms, now);
         }
         // No round trip is longer than the age of an echo. A reply that has waited out a pause thus delays the next
         // request only until a newer stamp comes back, even if the reply to that stamp is lost or overtaken.
-        contact.spacing = contact.spacing.min(contact.backoff.max(now.since(sent)));
-        (contact.incarnation, contact.newest, contact.heard) = (run, status.stamp, Some(now));
+        let longest = contact.backoff.max(now.since(sent));
+        contact.spacing = contact.spacing.min(longest);
+
+        contact.incarnation = run;
+        contact.newest = status.stamp;
+        contact.heard = Some(now);
         contact.echo = Echo { is_fresh: true, ..echo };
         contact.on_sign(terms, now);
         Receipt::Fresh(sent.min(now))
+    }
+
+    /// When this node sent the stamp that `status` echoes; `None` if that is no stamp of this daemon, or is too old.
+    fn valid_echo(&self, status: &Status, terms: Option<Terms>, now: Instant) -> Option<Instant> {
+        let own_stamps = self.offset..=self.last_stamp;
+        if !own_stamps.contains(&status.echo) {
+            return None;
+        }
+        let sent = Instant(status.echo - self.offset);
+
+        let longest_promise = terms.map_or(Span::ZERO, Terms::longest_promise);
+        let promise = Span::from_millis(status.promise_ms.into()).min(longest_promise);
+        let max_age = echo_age(terms).max(promise);
+        if now.since(sent) > max_age {
+            return None;
+        }
+        Some(sent)
     }
 }
 
@@ -264,12 +315,21 @@ impl Exchange {
 mod tests {
     use super::*;
 
+    const TIMEOUT: Span = Span::from_millis(8000);
+    const TERMS: Terms = Terms { timeout: TIMEOUT, stall_limit: TIMEOUT };
+
+    fn at(ms: u64) -> Instant {
+        Instant(0) + Span::from_millis(ms)
+    }
+
     #[test]
     fn loss_slows_the_requests_down_until_the_ring_has_been_calm_for_a_timeout() {
-        let (at, timeout) = (|ms| Instant(0) + Span::from_millis(ms), Span::from_millis(8000));
-        let (mut contact, terms) = (Contact::default(), Some(Terms { timeout, stall_limit: timeout }));
+        let mut contact = Contact::default();
+        let terms = Some(TERMS);
         for second in 1..=6 {
-            [0, 800].into_iter().for_each(|ms| contact.on_request(terms, at(1000 * second + ms)));
+            for ms in [0, 800] {
+                contact.on_request(terms, at(1000 * second + ms));
+            }
             contact.on_reply(contact.asked, terms, contact.asked);
         }
         let waits = [7000, 16_000].map(|ms| {
@@ -281,9 +341,11 @@ mod tests {
 
     #[test]
     fn on_a_lossy_path_an_answer_lasts_for_half_of_its_promise_but_not_into_the_next_stall() {
-        let (at, timeout) = (|ms| Instant(0) + Span::from_millis(ms), Span::from_millis(8000));
-        let (mut contact, terms) = (Contact::default(), Some(Terms { timeout, stall_limit: timeout }));
-        [800, 1000].into_iter().for_each(|ms| contact.on_request(terms, at(ms)));
+        let mut contact = Contact::default();
+        let terms = Some(TERMS);
+        for ms in [800, 1000] {
+            contact.on_request(terms, at(ms));
+        }
         contact.on_reply(at(1000), terms, at(1000));
         contact.answered = at(1000);
         let waits = |progress, now| contact.is_backing_off(at(progress), at(3000), at(now));
@@ -292,7 +354,9 @@ mod tests {
 
     #[test]
     fn a_stamp_is_echoed_as_fresh_only_if_its_status_has_proved_contact() {
-        let (mut exchange, mut contact, now) = (Exchange::new(1), Contact::default(), Instant(1000));
+        let mut exchange = Exchange::new(1);
+        let mut contact = Contact::default();
+        let now = Instant(1000);
         let own = exchange.stamp(&mut contact, now);
         let echoes = [(50, 0), (51, own)].map(|(stamp, echo)| {
             exchange.receive(&mut contact, Incarnation(7), &Status { stamp, echo, ..Status::default() }, None, now);
@@ -303,9 +367,11 @@ mod tests {
 
     #[test]
     fn unanswered_requests_slow_down_only_if_the_node_is_still_heard() {
-        let (at, timeout) = (|ms| Instant(0) + Span::from_millis(ms), Span::from_millis(8000));
-        let (mut contact, terms) = (Contact::default(), Some(Terms { timeout, stall_limit: timeout }));
-        [1000, 1200, 1400].into_iter().for_each(|ms| contact.on_request(terms, at(ms)));
+        let mut contact = Contact::default();
+        let terms = Some(TERMS);
+        for ms in [1000, 1200, 1400] {
+            contact.on_request(terms, at(ms));
+        }
         assert!(!contact.is_busy(at(1401)));
         contact.on_sign(terms, at(1500));
         assert_eq!([1899, 1900].map(|ms| contact.is_busy(at(ms))), [true, false]);

@@ -48,11 +48,12 @@ impl Pacer {
     /// `interval`. With fixed intervals, status frames could alternate with retransmissions of the token. A link that
     /// loses every second packet could then drop all of those retransmissions and no status frame.
     pub fn take_poll(&mut self, interval: Span, now: Instant) -> bool {
-        let due = self.next_poll <= now;
-        if due {
-            self.next_poll = now + (interval - self.jitter.below(interval / 3));
+        if now < self.next_poll {
+            return false;
         }
-        due
+        let jitter = self.jitter.below(interval / 3);
+        self.next_poll = now + (interval - jitter);
+        true
     }
 
     pub fn postpone_poll(&mut self, until: Instant) {
@@ -68,26 +69,36 @@ impl Pacer {
     /// overloaded node must still give up quorum when its lease expires.
     pub fn resume(&mut self, grace: Span, now: Instant) {
         let paused_by = self.next_timer().deadline().unwrap_or(now);
-        self.grace = self.grace.filter(|until| *until >= paused_by).or(Some(now.after(grace)));
+        let has_interrupted_grace = self.grace.is_some_and(|until| until >= paused_by);
+        if !has_interrupted_grace {
+            self.grace = Some(now.after(grace));
+        }
         self.deadline.stop();
         self.check.set(now);
     }
 
-    /// Lets the grace period be extended until this time, unless the pause has got none.
+    /// Lets the grace period be extended until this time, unless the pause has got no grace period.
     pub fn allow_extension(&mut self, until: Instant, now: Instant) {
-        self.extension = self.grace.filter(|grace| *grace > now).and(Some(until));
+        let has_grace = self.grace.is_some_and(|end| end > now);
+        self.extension = if has_grace { Some(until) } else { None };
     }
 
     /// The token has renewed the lease, so the next pause gets a grace period of its own.
     #[inline]
     pub fn end_grace(&mut self) {
-        (self.grace, self.extension) = (None, None);
+        self.grace = None;
+        self.extension = None;
     }
 
-    /// The end of the grace period, while it lasts.
+    /// The end of the grace period, while it lasts. If the caller `may_extend` it, the extension follows it.
     pub fn grace(&mut self, may_extend: bool, now: Instant) -> Option<Instant> {
-        self.grace.take_if(|until| *until <= now);
-        self.grace.or(self.extension.filter(|until| may_extend && *until > now))
+        if self.grace.is_some_and(|until| until <= now) {
+            self.grace = None;
+        }
+        if self.grace.is_none() && may_extend {
+            return self.extension.filter(|until| *until > now);
+        }
+        self.grace
     }
 
     pub fn next_timer(&self) -> Timer {
@@ -96,7 +107,9 @@ impl Pacer {
 
     /// Stops the timers that have expired by `now`, and returns whether there were any.
     pub fn expire(&mut self, now: Instant) -> bool {
-        self.check.expire(now) | self.deadline.expire(now)
+        let has_check_expired = self.check.expire(now);
+        let has_deadline_expired = self.deadline.expire(now);
+        has_check_expired || has_deadline_expired
     }
 }
 
@@ -106,16 +119,18 @@ mod tests {
 
     #[test]
     fn every_pause_gets_a_grace_period_unless_it_interrupts_one() {
-        let (mut pacer, grace) = (Pacer::default(), Span(100));
+        let mut pacer = Pacer::default();
+        let grace = Span(100);
+        let may_extend = true;
         pacer.check_at(Instant(0));
         pacer.resume(grace, Instant(300));
         // The token returned at once, so no check has cleared the expired grace period. The next pause must get a new
         // one anyway.
         pacer.check_at(Instant(900));
         pacer.resume(grace, Instant(7000));
-        assert_eq!(pacer.grace(true, Instant(7000)), Some(Instant(7100)));
+        assert_eq!(pacer.grace(may_extend, Instant(7000)), Some(Instant(7100)));
         pacer.check_at(Instant(7040));
         pacer.resume(grace, Instant(9000));
-        assert_eq!(pacer.grace(true, Instant(9000)), None);
+        assert_eq!(pacer.grace(may_extend, Instant(9000)), None);
     }
 }

@@ -22,8 +22,8 @@ pub struct Peer {
     pub budget: Budget,
     /// Whether the path to the node may drop large frames, so that only statuses padded to full size prove contact.
     pub needs_full_size: bool,
-    /// Whether the node waits for this node's next request: a former member for the news of its ring, or a node whose
-    /// padded status has had no echo yet.
+    /// Whether the node waits for this node's next request. A former member needs it to learn of this node's new ring,
+    /// and a node whose padded status has had no echo yet needs it to establish contact.
     pub awaits_news: bool,
 }
 
@@ -62,8 +62,12 @@ impl Peers {
     /// smaller frames. The next request is due at once, so that the new daemon does not join a lesser ring first.
     pub fn meet(&mut self, node: NodeId, run: Incarnation) -> &mut Peer {
         let peer = self.entry(node);
-        if peer.run.replace(run).is_some_and(|before| before != run) {
-            (peer.budget, peer.needs_full_size, peer.contact.sent) = Default::default();
+        let has_restarted = peer.run.is_some_and(|before| before != run);
+        peer.run = Some(run);
+        if has_restarted {
+            peer.budget = Budget::default();
+            peer.needs_full_size = false;
+            peer.contact.sent = None;
         }
         peer
     }
@@ -92,16 +96,21 @@ impl Peers {
 
     /// Records that the paths to these nodes may drop large frames.
     pub fn suspect_paths(&mut self, nodes: &[NodeId]) {
-        nodes.iter().for_each(|node| self.entry(*node).needs_full_size = true);
+        for node in nodes {
+            self.entry(*node).needs_full_size = true;
+        }
     }
 
     /// Called when a ring of these members has been installed. For the members, the admission procedure and any
     /// probation are over. All other nodes must repeat the admission check.
     pub fn on_install(&mut self, members: &[NodeId]) {
-        self.known.values_mut().for_each(|peer| peer.candidacy.start_over());
+        for peer in self.known.values_mut() {
+            peer.candidacy.start_over();
+        }
         for node in members {
             let peer = self.entry(*node);
-            (peer.candidacy, peer.needs_full_size) = Default::default();
+            peer.candidacy = Candidacy::default();
+            peer.needs_full_size = false;
             peer.budget.on_admission();
         }
     }

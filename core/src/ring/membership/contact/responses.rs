@@ -36,7 +36,10 @@ impl Responses {
     }
 
     pub fn on_request(&mut self, now: Instant) {
-        (self.asked, self.awaited) = (now, self.awaited.or(Some(now)));
+        self.asked = now;
+        if self.awaited.is_none() {
+            self.awaited = Some(now);
+        }
         if self.first_asked <= self.answered {
             self.first_asked = now;
         }
@@ -53,19 +56,32 @@ impl Responses {
     /// Counts the oldest open request as answered or missed, unless its reply may still arrive within the `allowance`.
     /// `replied` is the send time of the latest request to which the member has replied.
     pub fn judge(&mut self, replied: Instant, allowance: Span, now: Instant) {
-        let Some(asked) = self.awaited.take_if(|asked| replied >= *asked || now.since(*asked) > allowance) else {
+        let Some(asked) = self.awaited else { return };
+        let is_answered = replied >= asked;
+        let is_overdue = now.since(asked) > allowance;
+        if !is_answered && !is_overdue {
             return;
-        };
-        self.loss -= self.loss.div_ceil(32);
-        if replied < asked {
-            self.waited = if self.is_missing() { self.waited(now) } else { self.waited + now.since(asked) };
-            (self.loss, self.missed_at) = (self.loss + ONE_MISS, now);
         }
+
+        self.awaited = None;
+        self.loss -= self.loss.div_ceil(32);
+        if is_answered {
+            return;
+        }
+
+        if self.is_missing() {
+            self.waited = self.waited(now);
+        } else {
+            self.waited = self.waited + now.since(asked);
+        }
+        self.loss += ONE_MISS;
+        self.missed_at = now;
     }
 
     /// Resets the waiting time, because the delay was not the member's fault or the stall is over.
     pub fn excuse(&mut self, now: Instant) {
-        (self.waited, self.awaited) = (Span::ZERO, None);
+        self.waited = Span::ZERO;
+        self.awaited = None;
         if self.is_missing() {
             self.missed_at = now;
         }
@@ -81,7 +97,11 @@ impl Responses {
 
     /// For how long the member has kept this node waiting in this stall.
     pub fn waited(&self, now: Instant) -> Span {
-        self.waited + if self.is_missing() { now.since(self.missed_at) } else { Span::ZERO }
+        if self.is_missing() {
+            self.waited + now.since(self.missed_at)
+        } else {
+            self.waited
+        }
     }
 
     /// Whether the member has missed a request, and has answered neither that nor a later one.
@@ -115,7 +135,9 @@ mod tests {
 
     /// Sends a request every 200 ms from second 1 on. Those that `pattern` marks with an x are answered.
     fn after(pattern: &str) -> (Responses, Instant) {
-        let (mut responses, mut now, mut replied) = (Responses::default(), at(1000), at(0));
+        let mut responses = Responses::default();
+        let mut now = at(1000);
+        let mut replied = at(0);
         for answer in pattern.chars() {
             responses.on_request(now);
             if answer == 'x' {

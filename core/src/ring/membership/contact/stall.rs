@@ -79,7 +79,8 @@ impl StallClock {
     /// The ring has made progress, and the token may now be held for `held` longer than `UNCHARGED` allows for.
     #[inline]
     pub fn on_progress(&mut self, held: Span, now: Instant) {
-        (self.progress, self.awaited) = (now, now + held);
+        self.progress = now;
+        self.awaited = now + held;
         if let Some(stall) = &mut self.current {
             stall.end.get_or_insert(now);
         }
@@ -97,7 +98,7 @@ impl StallClock {
         self.progress
     }
 
-    /// When the failure detector must look at the ring: when a stall would begin, or at once if one is recorded.
+    /// When the failure detector must check the ring: when a stall would begin, or at once if one is recorded.
     #[inline]
     pub fn due(&self) -> Instant {
         self.current.as_ref().map_or(self.awaited + STALL, |stall| stall.start)

@@ -10,6 +10,7 @@
 //! The second decision settles a *conflict*: one member has rejected another, and only one of them can stay. A *margin*
 //! is the time `Terms::margin`.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::NodeId;
@@ -51,13 +52,20 @@ pub struct Evidence {
 
 pub fn trust(evidence: Evidence) -> Trust {
     let Evidence { waited, worst, has_missed_lately, is_waiting, is_explained } = evidence;
-    match worst >= SUSPECT_AFTER {
-        // No member has kept this node waiting for long, but this member is waiting for another one. So the fault lies
+    if worst < SUSPECT_AFTER {
+        // No member has kept this node waiting for long. If this member is waiting for another one, the fault lies
         // between those two, and either can be the cause.
-        false if is_waiting => Trust::Doubted,
-        true if waited >= worst * 3 / 4 && has_missed_lately && !is_explained => Trust::Failing,
-        true if waited >= worst / 2 => Trust::Doubted,
-        _ => Trust::Clear,
+        return if is_waiting { Trust::Doubted } else { Trust::Clear };
+    }
+
+    let is_likeliest_cause = waited >= worst * 3 / 4;
+    let is_possible_cause = waited >= worst / 2;
+    if is_likeliest_cause && has_missed_lately && !is_explained {
+        Trust::Failing
+    } else if is_possible_cause {
+        Trust::Doubted
+    } else {
+        Trust::Clear
     }
 }
 
@@ -85,11 +93,13 @@ pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
         Trust::Failing => (proof + short).min(term + terms.margin() * 2),
         Trust::Doubted => now + short,
         Trust::Clear => {
-            // corosync waits for the token, and then gathers in rounds of `consensus`. A node that is heard in one
+            // corosync waits for the token, and then gathers in rounds of `consensus`. A node that answers in one
             // round stays until the end of the next.
             let round = terms.round();
-            let rounds = proof.since(stall_began + (terms.timeout - round)).0.div_ceil(round.0);
-            (stall_began + terms.promise() + round * rounds).clamp(now + short, now + terms.promise())
+            let gather_began = stall_began + (terms.timeout - round);
+            let rounds = proof.since(gather_began).0.div_ceil(round.0);
+            let end = stall_began + terms.promise() + round * rounds;
+            end.clamp(now + short, now + terms.promise())
         }
     }
 }
@@ -99,7 +109,10 @@ pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
 pub fn outliers(mut measures: Vec<(Span, NodeId)>, factor: u64) -> Vec<NodeId> {
     measures.sort_unstable();
     let median = if measures.len() > 1 { measures[(measures.len() - 1) / 2].0 } else { Span::ZERO };
-    measures.into_iter().rev().take_while(|(measure, _)| *measure > median * factor).map(|(_, node)| node).collect()
+    let threshold = median * factor;
+
+    let worst_first = measures.into_iter().rev();
+    worst_first.take_while(|(measure, _)| *measure > threshold).map(|(_, node)| node).collect()
 }
 
 /// The evidence against one party of a conflict. Records compare by their fields, the most important first. The greater
@@ -141,9 +154,21 @@ pub type Conflicts = BTreeSet<(NodeId, NodeId)>;
 /// with a stalling node arises because the members charge its stalls slightly differently, so that one of them rejects
 /// it before the others do.
 pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
-    let evidence = |node: &NodeId| (records[node].is_guest || records[node].is_silent, records[node].is_convicted);
-    let both_ways = pairs.iter().flat_map(|&(by, node)| [(node, by), (by, node)]);
-    both_ways.filter(|(node, other)| evidence(node) > evidence(other)).collect()
+    // The two parts are compared in this order.
+    let evidence = |node: NodeId| {
+        let record = &records[&node];
+        (record.is_guest || record.is_silent, record.is_convicted)
+    };
+
+    let mut losers = Vec::new();
+    for &(accuser, accused) in pairs {
+        match evidence(accused).cmp(&evidence(accuser)) {
+            Ordering::Greater => losers.push((accused, accuser)),
+            Ordering::Less => losers.push((accuser, accused)),
+            Ordering::Equal => {}
+        }
+    }
+    losers
 }
 
 /// How many margins to wait before the remaining conflicts are settled. If there are only two parties, the members may
@@ -152,10 +177,15 @@ pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> 
 /// faulty goes first, then the uninvolved member with the lowest id (`is_lowest`), then the rest. With more than two
 /// parties, all members wait equally long.
 pub fn margins_to_wait(records: &BTreeMap<NodeId, Record>, is_lowest: bool) -> u64 {
-    match records.len() {
-        2 if records.values().any(|record| record.is_faulty) => 1,
-        2 if !is_lowest => 5,
-        _ => 2,
+    if records.len() != 2 {
+        return 2;
+    }
+    if records.values().any(|record| record.is_faulty) {
+        1
+    } else if is_lowest {
+        2
+    } else {
+        5
     }
 }
 
@@ -167,14 +197,18 @@ pub fn losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(Nod
         opponents.entry(one).or_default().insert(other);
         opponents.entry(other).or_default().insert(one);
     }
+
     let mut losers = Vec::new();
-    while let Some((node, others)) =
-        opponents.iter().max_by_key(|(node, others)| (others.len(), &records[*node], **node))
-    {
-        let (node, Some(opponent)) = (*node, others.first().copied()) else { break };
+    loop {
+        let worst = opponents.iter().max_by_key(|(node, others)| (others.len(), &records[*node], **node));
+        let Some((&node, others)) = worst else { break };
+        let Some(&opponent) = others.first() else { break };
         losers.push((node, opponent));
+
         opponents.remove(&node);
-        opponents.values_mut().for_each(|others| _ = others.remove(&node));
+        for others in opponents.values_mut() {
+            others.remove(&node);
+        }
     }
     losers
 }
@@ -192,7 +226,8 @@ mod tests {
 
     #[test]
     fn a_guest_loses_against_a_silent_member_that_it_has_rejected_but_not_at_once() {
-        let (host, guest) = (NodeId(1), NodeId(2));
+        let host = NodeId(1);
+        let guest = NodeId(2);
         let silent = Record { is_silent: true, ..Record::default() };
         let records = [(host, silent), (guest, Record { is_guest: true, ..Record::default() })].into();
         let pairs = [(guest, host)].into();
@@ -210,8 +245,10 @@ mod tests {
     /// The expiry of the promise for an answer `ms` into a stall, with a timeout of 11 s and a full promise of 11.25 s.
     fn end(trust: Trust, ms: u64) -> u64 {
         let terms = Terms { timeout: Span::from_millis(11_000), stall_limit: Span::from_millis(11_000) };
-        let (stall_began, delay) = (Instant(0), Span::ZERO);
-        let (now, term) = (stall_began + Span::from_millis(ms), stall_began + terms.promise());
+        let stall_began = Instant(0);
+        let delay = Span::ZERO;
+        let now = stall_began + Span::from_millis(ms);
+        let term = stall_began + terms.promise();
         promise_end(trust, Answer { proof: now, now, stall_began, term, delay }, terms).since(stall_began).as_millis()
     }
 
@@ -231,7 +268,8 @@ mod tests {
     #[test]
     fn only_the_likeliest_cause_is_failing() {
         let of = |waited, is_explained| {
-            let [waited, worst] = [waited, 4000].map(Span::from_millis);
+            let waited = Span::from_millis(waited);
+            let worst = Span::from_millis(4000);
             trust(Evidence { waited, worst, has_missed_lately: true, is_waiting: true, is_explained })
         };
         assert_eq!([4000, 2500, 1000].map(|ms| of(ms, false)), [Trust::Failing, Trust::Doubted, Trust::Clear]);
