@@ -157,23 +157,35 @@ impl Leases {
     pub fn watch(&mut self, agreement: Agreement, me: NodeId, now: Instant) {
         self.update();
         let peers = agreement.members.iter().copied().filter(|(node, _)| *node != me);
-        self.promises.follow_token(peers, agreement.ring.seq, now);
+        self.promises.follow_token(peers.clone(), agreement.ring.seq, now);
+
         let mut old = std::mem::take(&mut self.members);
-        for (node, incarnation) in agreement.members.into_iter().filter(|(node, _)| *node != me) {
-            let before = old.remove(&node);
-            let (since, lease_until) = match before {
-                Some(it) if it.incarnation == incarnation && !it.released => (it.since, it.lease_until),
-                // A restarted daemon keeps the promises of its predecessor, until it has made one on this ring.
-                Some(it) => (now, it.lease_until.min(now + agreement.terms.lease())),
-                None => (now, Instant(0)),
-            };
-            let responses = Responses::new(now);
-            self.members.insert(node, Member { incarnation, since, lease_until, responses, ..Member::default() });
+        for (node, incarnation) in peers {
+            let mut member = Member { incarnation, since: now, responses: Responses::new(now), ..Member::default() };
+            if let Some(before) = old.remove(&node) {
+                let has_stayed = before.incarnation == incarnation && !before.released;
+                if has_stayed {
+                    member.since = before.since;
+                    member.lease_until = before.lease_until;
+                } else {
+                    // A restarted daemon keeps the promises of its predecessor, until it has made one on this ring.
+                    member.lease_until = before.lease_until.min(now + agreement.terms.lease());
+                }
+            }
+            self.members.insert(node, member);
         }
-        for (node, member) in old {
-            self.members.insert(node, Member { rejected: member.rejected.or(Some(Cause::Omitted)), ..member });
+
+        // The members that the new ring lacks stay in the table until it has synchronized.
+        for (node, mut member) in old {
+            if member.rejected.is_none() {
+                member.rejected = Some(Cause::Omitted);
+            }
+            self.members.insert(node, member);
         }
-        (self.ring, self.since, self.terms) = (agreement.ring, now, Some(agreement.terms));
+
+        self.ring = agreement.ring;
+        self.since = now;
+        self.terms = Some(agreement.terms);
         self.visits = Visits::new(now);
         self.raised = Span::ZERO;
         self.check();
@@ -181,7 +193,10 @@ impl Leases {
 
     /// The operator has chosen these timeouts for this node.
     pub fn reconfigure(&mut self, own: Option<Terms>) {
-        self.raised = own.zip(self.terms).map_or(Span::ZERO, |(own, terms)| own.timeout - terms.timeout);
+        self.raised = match (own, self.terms) {
+            (Some(own), Some(terms)) => own.timeout - terms.timeout,
+            _ => Span::ZERO,
+        };
     }
 
     pub fn raised(&self) -> Span {
@@ -196,8 +211,9 @@ impl Leases {
         std::mem::take(&mut self.members)
     }
 
-    /// The installed ring is about to count its votes. Its quorum depends on no former member's promise, so their
-    /// expiry neither keeps this node from reporting it, nor ends it before synchronization is complete.
+    /// The installed ring is about to count its votes. Its quorum depends on no former member's promise. The expiry of
+    /// those promises therefore neither keeps this node from reporting quorum, nor ends that quorum before
+    /// synchronization is complete.
     pub fn on_vote_count(&mut self) {
         self.suspension.on_renewal();
         for member in self.members.values_mut() {
@@ -205,16 +221,17 @@ impl Leases {
         }
     }
 
-    /// A new ring has synchronized and computed its quorum. Removes and returns the rejected members. `stamp` is that of
-    /// this node's last status.
+    /// A new ring has synchronized and computed its quorum. Removes and returns the rejected members. `stamp` is that
+    /// of this node's last status.
     pub fn on_synchronized(&mut self, stamp: u64) -> BTreeMap<NodeId, Member> {
         self.suspension.on_synchronized();
         // A candidate that has been a member meanwhile no longer keeps the promise that it made as a candidate.
         self.renounce_candidates(stamp);
-        let (taken, kept) =
-            std::mem::take(&mut self.members).into_iter().partition(|(_, member)| member.rejected.is_some());
-        self.members = kept;
-        taken
+
+        let members = std::mem::take(&mut self.members);
+        let (rejected, active) = members.into_iter().partition(|(_, member)| member.rejected.is_some());
+        self.members = active;
+        rejected
     }
 
     /// A classic gather has agreed on `members`. Rejected ones among them become active again, because this node's
@@ -268,12 +285,20 @@ impl Leases {
 
     /// Applies the token's latest visits to each member. Their `responses` are current only afterwards.
     pub fn update(&mut self) {
-        let (true, Some(terms)) = (std::mem::take(&mut self.outdated), self.terms) else { return };
-        let (promised, renewed) = (self.visits.promised(), self.visits.renewed());
+        if !self.outdated {
+            return;
+        }
+        self.outdated = false;
+        let Some(terms) = self.terms else { return };
+
+        let promised_until = self.visits.promised() + terms.promise();
+        let renewed = self.visits.renewed();
         for member in self.members.values_mut().filter(|member| member.rejected.is_none()) {
-            member.term = member.term.max(promised + terms.promise());
+            member.term = member.term.max(promised_until);
             member.responses.on_answer(renewed.unwrap_or_default());
-            member.lease_until = member.lease_until.max(renewed.map_or(Instant(0), |at| at + terms.lease()));
+            if let Some(renewed) = renewed {
+                member.lease_until = member.lease_until.max(renewed + terms.lease());
+            }
         }
     }
 
@@ -309,8 +334,8 @@ impl Leases {
     /// Whether any of `nodes` was rejected for a failure. It is no failure if the member left, if it was omitted from
     /// the next ring, or if this node resigned.
     pub fn has_failed(&self, nodes: &[NodeId]) -> bool {
-        let is_planned = |cause: Cause| matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
-        self.all().any(|(node, it)| nodes.contains(&node) && it.rejected.is_some_and(|cause| !is_planned(cause)))
+        let is_failure = |cause: Cause| !matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
+        self.all().any(|(node, member)| nodes.contains(&node) && member.rejected.is_some_and(is_failure))
     }
 
     /// The members that do not answer, and the rejected ones that may still rely on this node's promise. Such a promise
@@ -330,8 +355,8 @@ impl Leases {
     /// Whether a member has not answered for `time`. In a large ring, the pause between two rounds of requests is added
     /// to `time`, unless the member has missed a request.
     pub fn is_late(&self, member: &Member, time: Span, now: Instant) -> bool {
-        now.since(member.responses.answered())
-            > time + if member.responses.is_missing() { Span::ZERO } else { self.slack() }
+        let slack = if member.responses.is_missing() { Span::ZERO } else { self.slack() };
+        now.since(member.responses.answered()) > time + slack
     }
 
     /// Returns the members to send a status request to. With `Poll::Due`, two kinds of members are polled less often
@@ -342,23 +367,39 @@ impl Leases {
     /// few members that have missed requests. If the rounds are more than `STALL` apart, a round is delayed until the
     /// ring has `stalled`, so that the status frames of that round report the stall.
     pub fn ask(&mut self, poll: Poll, stalled: bool, progress: Instant, peers: &Peers, now: Instant) -> Vec<NodeId> {
-        let all = poll == Poll::All;
-        let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
-        let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);
-        let is_due = |member: &Member| match member.stalled_at.filter(|at| now.since(*at) < REST_MAX) {
-            Some(_) => now.since(member.responses.asked()) >= REST_MAX,
-            None => now.since(member.responses.answered()) >= rest,
+        let rest = self.terms.map_or(Span::ZERO, |terms| terms.ticks(2)).min(REST_MAX);
+        let slack = self.slack();
+        let is_round = match poll {
+            Poll::All => true,
+            Poll::Due => {
+                let is_pause_over = self.round.is_none_or(|round| now.since(round) >= slack);
+                let awaits_stall = slack > STALL && !stalled;
+                is_pause_over && !awaits_stall
+            }
         };
-        // Only misses end the renewals for a faulty member, so the requests must resume before its term is over.
-        let has_room = |node: NodeId, member: &Member| {
-            let (contact, deadline) = (peers[node].contact, member.lease_until.min(member.term));
+        if is_round {
+            self.round = Some(now);
+        }
+
+        let is_due = |member: &Member| {
+            let hangs = member.stalled_at.is_some_and(|at| now.since(at) < REST_MAX);
+            if hangs {
+                now.since(member.responses.asked()) >= REST_MAX
+            } else {
+                now.since(member.responses.answered()) >= rest
+            }
+        };
+        let path_allows_request = |node: NodeId, member: &Member| {
+            let contact = &peers[node].contact;
+            // Only misses end the renewals for a faulty member, so the requests must resume before its term is over.
+            let deadline = member.lease_until.min(member.term);
             !contact.is_busy(now) && !contact.is_backing_off(progress, deadline, now)
         };
-        self.round = if is_round { Some(now) } else { self.round };
-        let mut asked: Vec<_> = self
-            .all()
-            .filter(|(node, member)| !member.has_exited() && (all || is_due(member) && has_room(*node, member)))
-            .collect();
+
+        let mut asked: Vec<_> = self.all().filter(|(_, member)| !member.has_exited()).collect();
+        if poll == Poll::Due {
+            asked.retain(|(node, member)| is_due(member) && path_allows_request(*node, member));
+        }
         if !is_round {
             asked.retain(|(_, member)| member.responses.has_missed_within(slack, now));
             asked.sort_by_key(|(_, member)| (!member.responses.is_missing(), member.responses.asked()));
@@ -384,10 +425,15 @@ impl Leases {
 
     /// Renews the promise to a member that has answered the frame which this node sent at `proof`.
     pub fn renew_promise(&mut self, node: NodeId, proof: Instant, allowance: Span, now: Instant) {
-        let (Some(terms), Some(&Member { trust, term, .. })) = (self.terms, self.get(node)) else { return };
-        let term = term.max(self.spared_until);
-        let answer = Answer { proof, now, stall_began: self.stall_began(), term, delay: self.slack() * 2 + allowance };
-        self.promise_until(node, verdict::promise_end(trust, answer, terms), trust);
+        let Some(terms) = self.terms else { return };
+        let Some(member) = self.get(node) else { return };
+        let trust = member.trust;
+        let term = member.term.max(self.spared_until);
+        let delay = self.slack() * 2 + allowance;
+
+        let answer = Answer { proof, now, stall_began: self.stall_began(), term, delay };
+        let until = verdict::promise_end(trust, answer, terms);
+        self.promise_until(node, until, trust);
     }
 
     /// When the current stall began. The promises made during a stall are limited relative to this time.
@@ -404,41 +450,52 @@ impl Leases {
     /// status frames are queued behind them. Such a promise ends no later than about the stall limit after the member's
     /// last answer.
     pub fn on_frames(&mut self, node: NodeId, now: Instant) {
-        let (Some(terms), Some(member)) = (self.terms, self.get(node)) else { return };
-        self.promise(node, now.min(member.responses.answered() + (terms.stall_limit - terms.timeout)));
+        let Some(terms) = self.terms else { return };
+        let Some(member) = self.get(node) else { return };
+        let latest_start = member.responses.answered() + (terms.stall_limit - terms.timeout);
+        self.promise(node, now.min(latest_start));
     }
 
     /// The length of this node's promise to `node`, counted from the arrival of that node's timestamp in `echo`. It is
     /// zero unless `node` is an active member, or a foreign node to which this node has made a promise as a candidate.
     pub fn promise_since(&self, node: NodeId, echo: Echo) -> Span {
-        let until = self.promises.until(node, echo.incarnation).filter(|_| self.is_active(node));
-        // Only a fresh stamp keeps an older status of the host from releasing the promise afterwards.
-        let as_candidate = self.promises.candidate_promise_until(node, echo.incarnation).filter(|_| echo.is_fresh);
-        until
-            .or(as_candidate.filter(|_| self.get(node).is_none()))
-            .map_or(Span::ZERO, |until| until.since(echo.arrived))
+        let until = match self.get(node) {
+            Some(member) if member.rejected.is_none() => self.promises.until(node, echo.incarnation),
+            // Only a fresh stamp keeps an older status of the host from releasing the promise afterwards.
+            None if echo.is_fresh => self.promises.candidate_promise_until(node, echo.incarnation),
+            _ => None,
+        };
+        until.map_or(Span::ZERO, |until| until.since(echo.arrived))
     }
 
     /// A member has answered the frame that this node sent at `sent`, with a promise that lasts `timeout`, counted from
     /// `sent`.
     pub fn on_answer(&mut self, node: NodeId, sent: Instant, timeout: Span) {
-        let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
+        let Some(terms) = self.terms else { return };
+        let Some(member) = self.members.get_mut(&node) else { return };
         member.responses.on_answer(sent);
         if timeout > Span::ZERO {
-            member.lease_until = member.lease_until.max(terms.lease_end(sent, timeout.min(terms.longest_promise())));
+            let promise = timeout.min(terms.longest_promise());
+            member.lease_until = member.lease_until.max(terms.lease_end(sent, promise));
         }
     }
 
-    /// Records the promise in a candidate's answer to the frame that this node sent at `sent`, from when it counts.
+    /// Records the promise in a candidate's answer to the frame that this node sent at `sent`. The promise counts
+    /// from that time.
     pub fn on_candidate_status(&mut self, node: NodeId, sent: Instant, status: &Status) {
+        let Some(terms) = self.terms else { return };
         // A sender that lists no members still counts this node as one. Its promise is an ordinary one, which it drops
         // as soon as it learns of its removal.
-        let is_binding = !status.members.is_empty() && status.echo > self.renounced;
-        let Some(terms) = self.terms.filter(|_| is_binding) else { return };
-        let time = Span::from_millis(status.promise_ms.into());
+        let is_ordinary = status.members.is_empty();
+        let is_renounced = status.echo <= self.renounced;
+        if is_ordinary || is_renounced {
+            return;
+        }
+
         self.from_candidates.retain(|_, until| *until > sent);
+        let promise = Span::from_millis(status.promise_ms.into()).min(terms.longest_promise());
         let until = self.from_candidates.entry(node).or_default();
-        *until = (*until).max(terms.lease_end(sent, time.min(terms.longest_promise())));
+        *until = (*until).max(terms.lease_end(sent, promise));
     }
 
     /// Gives up the candidates' promises for all stamps up to this one, including those that are still in flight. This
@@ -454,7 +511,9 @@ impl Leases {
         let Some(terms) = self.terms else { return };
         let limit = self.stall_began() + terms.stall_limit + terms.ticks(4);
         if let Some(member) = self.members.get_mut(&node).filter(|member| member.incarnation == incarnation) {
-            (member.stalled_at, member.term) = (Some(now), member.term.max(limit.min(now + terms.timeout)));
+            let postponed_until = limit.min(now + terms.timeout);
+            member.stalled_at = Some(now);
+            member.term = member.term.max(postponed_until);
         }
     }
 
@@ -495,22 +554,28 @@ impl Leases {
     pub fn reject(&mut self, node: NodeId, cause: Cause, now: Instant) -> bool {
         self.update();
         let Some(member) = self.members.get_mut(&node) else { return false };
+        let is_exit = matches!(cause, Cause::Ended | Cause::Left);
+
         self.promises.stop_renewing(node);
         if cause.releases() {
             member.released = true;
             self.promises.release(node, member.incarnation, u64::MAX);
         }
-        if matches!(cause, Cause::Ended | Cause::Left) {
+        if is_exit {
             self.promises.release_inherited(node);
         }
+
         // That member waits for this node to step down, so relying on the rest of its promise would only prolong the
         // gap.
         if cause == Cause::RejectsThisNode {
             member.lease_until = member.lease_until.min(now);
         }
+
+        // A known exit replaces any earlier suspicion as the cause. It does not replace `Cause::Left`, because the
+        // sentinel also reports a daemon that has left.
         let was_active = member.rejected.is_none();
-        // A known exit replaces any earlier suspicion as the cause. The sentinel also reports a daemon that has left.
-        if was_active || matches!(cause, Cause::Ended | Cause::Left) && member.rejected != Some(Cause::Left) {
+        let replaces_cause = is_exit && member.rejected != Some(Cause::Left);
+        if was_active || replaces_cause {
             member.rejected = Some(cause);
         }
         self.check_member(node);
@@ -521,14 +586,17 @@ impl Leases {
     /// incarnation is a member that must be rejected as a result.
     pub fn release(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64) -> bool {
         self.update();
-        let released = self.promises.release(node, incarnation, ring_seq);
-        let member = self.get(node).filter(|member| member.incarnation == incarnation && !member.released);
-        member.is_some() && (released || self.ring.seq < ring_seq)
+        let had_promise = self.promises.release(node, incarnation, ring_seq);
+
+        let is_member = self.get(node).is_some_and(|member| member.incarnation == incarnation && !member.released);
+        let has_left_watched_ring = self.ring.seq < ring_seq;
+        is_member && (had_promise || has_left_watched_ring)
     }
 
     /// When an active member counts as silent. The promise to it has expired by then.
     pub fn silent_at(&self, node: NodeId, member: &Member) -> Instant {
-        self.promises.until(node, member.incarnation).unwrap_or_default().max(member.term) + self.raised
+        let promised_until = self.promises.until(node, member.incarnation).unwrap_or_default();
+        promised_until.max(member.term) + self.raised
     }
 
     /// The longest time for which a member has kept this node waiting in this stall.
@@ -538,7 +606,8 @@ impl Leases {
 
     /// The active members that have kept this node waiting more than `factor` times as long as the median, worst first.
     pub fn culprits(&self, factor: u64, now: Instant) -> Vec<NodeId> {
-        verdict::outliers(self.active().map(|(node, member)| (member.responses.waited(now), node)).collect(), factor)
+        let waits = self.active().map(|(node, member)| (member.responses.waited(now), node)).collect();
+        verdict::outliers(waits, factor)
     }
 
     /// Discards the evidence against all members in the current stall.
@@ -553,9 +622,10 @@ impl Leases {
     /// traffic would keep an overloaded ring stalled. The pause grows with the square of the ring's size, which keeps
     /// the total rate of requests constant. It is limited so that five rounds still fit into the failure timeout.
     pub fn slack(&self) -> Span {
+        let Some(terms) = self.terms else { return Span::ZERO };
         let ticks = (self.members.len() as u64).pow(2) / FULL_RATE_MEMBERS.pow(2);
-        let slack = |terms: Terms| terms.ticks(ticks.max(1)).min(terms.timeout / 5) - terms.ticks(1);
-        self.terms.map_or(Span::ZERO, slack)
+        let interval = terms.ticks(ticks.max(1)).min(terms.timeout / 5);
+        interval - terms.ticks(1)
     }
 
     /// When the member's promise to this node lapses. For a new member that has made no promise yet, that is one lease
@@ -574,6 +644,26 @@ impl Leases {
         let terms = self.terms?;
         let needed = self.members.values().filter(|member| !member.is_replaced);
         let first_lapse = needed.map(|member| self.lapses_at(member, terms)).min()?;
+
+        let held = self.held_promises(terms, rule);
+        let mut lapses = Vec::from_iter(held.iter().map(|(node, until)| (*until, *node)));
+        // This entry removes no votes. It covers the case that this node is outvoted even before any promise lapses.
+        lapses.push((Instant(0), NodeId(0)));
+        lapses.sort_unstable();
+
+        let mut votes = rule.sum(held.keys().copied().chain([me]));
+        for (at, lost) in lapses {
+            votes -= rule.votes_of(lost);
+            let is_on_own_side = |node| node == me || held.get(&node).is_some_and(|until| *until > at);
+            if rule.is_outvoted(votes, is_on_own_side) {
+                return Some(at.max(first_lapse));
+            }
+        }
+        None
+    }
+
+    /// The nodes whose promises count for this node's lease, each with the time until which this node relies on them.
+    fn held_promises(&self, terms: Terms, rule: &QuorumRule) -> BTreeMap<NodeId, Instant> {
         // A lowered quorum threshold counts only the votes of the quorate ring. The promises of candidates, and of the
         // guests of a merge, then rule out no quorum.
         let is_lowered = !rule.counts_absent_nodes();
@@ -585,22 +675,16 @@ impl Leases {
             let until = held.entry(node).or_default();
             *until = self.held_until(member, terms).max(*until);
         }
-        let mut lapses = Vec::from_iter(held.iter().map(|(node, until)| (*until, *node)));
-        // This entry removes no votes. It covers the case that this node is outvoted even before any promise lapses.
-        lapses.push((Instant(0), NodeId(0)));
-        lapses.sort_unstable();
-        let mut votes = rule.sum(held.keys().copied().chain([me]));
-        let (outvoted, _) = lapses.into_iter().find(|(at, lost)| {
-            votes -= rule.votes_of(*lost);
-            rule.is_outvoted(votes, |node| node == me || held.get(&node).is_some_and(|until| until > at))
-        })?;
-        Some(outvoted.max(first_lapse))
+        held
     }
 
     /// Until when this node relies on a member's promises, including those of the token's latest visit.
     fn held_until(&self, member: &Member, terms: Terms) -> Instant {
-        let renewed = self.visits.renewed().filter(|_| self.outdated && member.rejected.is_none());
-        member.lease_until.max(renewed.map_or(Instant(0), |at| at + terms.lease()))
+        let awaits_update = self.outdated && member.rejected.is_none();
+        match self.visits.renewed() {
+            Some(renewed) if awaits_update => member.lease_until.max(renewed + terms.lease()),
+            _ => member.lease_until,
+        }
     }
 
     /// Makes a promise to `host`, a member of the ring `ring_seq`, which this node wants to join.
@@ -621,12 +705,17 @@ impl Leases {
     /// Asserts the invariants of the table.
     pub fn check(&self) {
         assert!(self.terms.is_some() || self.members.is_empty(), "only a leased ring has members");
-        self.members.keys().for_each(|node| self.check_member(*node));
+        for node in self.members.keys() {
+            self.check_member(*node);
+        }
     }
 
     fn check_member(&self, node: NodeId) {
         let member = &self.members[&node];
-        assert!(member.rejected.is_some() || !member.released, "an active member relies on its promise");
-        assert!(member.rejected.is_none() || !self.promises.follows_token(node), "a rejected member gets no promise");
+        if member.rejected.is_none() {
+            assert!(!member.released, "an active member relies on its promise");
+        } else {
+            assert!(!self.promises.follows_token(node), "a rejected member gets no promise");
+        }
     }
 }

@@ -79,7 +79,7 @@ struct CandidatePromise {
     until: Instant,
     /// The latest ring that the holder has reported.
     ring_seq: u64,
-    /// The holder's daemon; `None` if several have been heard.
+    /// The holder's daemon; `None` if statuses of several runs have arrived.
     run: Option<Incarnation>,
 }
 
@@ -90,13 +90,15 @@ pub struct Promises {
     /// The expiry of the promise that the last token visit made to all members. It is stored here and not per member,
     /// so that a visit takes constant time.
     by_token: Instant,
-    /// The promises that this node has made, as a candidate, to members of rings that it may join. One ends early if its
-    /// holder has left or renounced it. Once both nodes are on one ring, it becomes an ordinary promise.
+    /// The promises that this node has made, as a candidate, to members of rings that it may join. One ends early if
+    /// its holder has left or renounced it. Once both nodes are on one ring, it becomes an ordinary promise.
     as_candidate: BTreeMap<NodeId, CandidatePromise>,
     /// The expiry of the promises of the previous daemon on this machine, by holder.
     inherited: BTreeMap<NodeId, Instant>,
-    /// The expiries in the record for the next daemon, and how far that covers `by_token`.
-    recorded: (BTreeMap<NodeId, Instant>, Instant),
+    /// The expiries in the record for the next daemon, by holder.
+    recorded: BTreeMap<NodeId, Instant>,
+    /// The latest value of `by_token` that the record covers.
+    recorded_by_token: Instant,
     /// Whether that record is out of date.
     needs_record: bool,
     /// The permit of the last adopted ring, if it could be quorate. No promise is made to a node outside that ring,
@@ -119,9 +121,12 @@ impl Promises {
         }
     }
 
-    /// Drops the promises to all nodes but these sorted `members`. Those have got new ones in place of any inherited.
+    /// Drops the promises to all nodes but these sorted `members`. It also drops all inherited promises, because the
+    /// members have got new ones from this daemon.
     pub fn keep_only(&mut self, members: &[NodeId]) {
-        self.needs_record |= !self.recorded.0.is_empty();
+        if !self.recorded.is_empty() {
+            self.needs_record = true;
+        }
         self.inherited.clear();
         self.made.retain(|node, _| members.binary_search(node).is_ok());
     }
@@ -129,7 +134,11 @@ impl Promises {
     /// Returns a new record for the next daemon, if the last one is out of date.
     #[inline]
     pub fn take_record(&mut self, now: Instant) -> Option<Inherited> {
-        std::mem::take(&mut self.needs_record).then(|| self.record(now))
+        if !self.needs_record {
+            return None;
+        }
+        self.needs_record = false;
+        Some(self.record(now))
     }
 
     #[cold]
@@ -139,10 +148,20 @@ impl Promises {
             let recorded = ends.entry(node).or_default();
             *recorded = (end + RECORD_AHEAD).max(*recorded);
         }
+
         let valid = ends.iter().filter(|(_, end)| **end > now);
         let record = Inherited(valid.map(|(node, end)| (*node, end.since(now))).collect());
-        self.recorded = (ends, self.by_token + RECORD_AHEAD);
+        self.recorded = ends;
+        self.recorded_by_token = self.by_token + RECORD_AHEAD;
         record
+    }
+
+    /// Marks the record as out of date, unless it covers a promise to `node` that lasts until this time.
+    fn require_record(&mut self, node: NodeId, until: Instant) {
+        let is_covered = self.recorded.get(&node).is_some_and(|recorded| *recorded >= until);
+        if !is_covered {
+            self.needs_record = true;
+        }
     }
 
     /// Makes token visits renew the promises to these `peers`, and to no other nodes.
@@ -152,13 +171,20 @@ impl Promises {
         ring_seq: u64,
         now: Instant,
     ) {
-        Vec::from_iter(self.made.keys().copied()).into_iter().for_each(|node| self.stop_renewing(node));
+        let holders = Vec::from_iter(self.made.keys().copied());
+        for node in holders {
+            self.stop_renewing(node);
+        }
         self.made.retain(|_, promise| promise.until > now);
-        (self.by_token, self.recorded.1) = Default::default();
+        self.by_token = Instant(0);
+        self.recorded_by_token = Instant(0);
+
         for (node, incarnation) in peers {
             assert!(self.may_promise(node), "a ring must be adopted before its token makes promises");
-            let until = self.made.get(&node).map_or(now, |promise| promise.until);
-            let until = self.as_candidate.remove(&node).map_or(until, |candidate| candidate.until.max(until));
+            let mut until = self.made.get(&node).map_or(now, |promise| promise.until);
+            if let Some(as_candidate) = self.as_candidate.remove(&node) {
+                until = until.max(as_candidate.until);
+            }
             self.made.insert(node, Promise { until, incarnation, ring_seq, follows_token: true });
         }
     }
@@ -167,7 +193,7 @@ impl Promises {
     #[inline]
     pub fn on_token(&mut self, until: Instant) {
         self.by_token = self.by_token.max(until);
-        self.needs_record |= until > self.recorded.1;
+        self.needs_record |= until > self.recorded_by_token;
     }
 
     /// Makes a promise to one node. A promise is never shortened, and none is made that the adopted ring would break.
@@ -175,9 +201,12 @@ impl Promises {
         if !self.may_promise(node) {
             return;
         }
-        self.needs_record |= Some(&until) > self.recorded.0.get(&node);
+        self.require_record(node, until);
+
         let promise = self.made.entry(node).or_insert(Promise { until, incarnation, ring_seq, follows_token: false });
-        *promise = Promise { until: promise.until.max(until), incarnation, ring_seq, ..*promise };
+        promise.until = promise.until.max(until);
+        promise.incarnation = incarnation;
+        promise.ring_seq = ring_seq;
     }
 
     /// Makes a promise to `host`, a member of the ring `ring_seq`, which this node wants to join.
@@ -188,12 +217,17 @@ impl Promises {
         until: Instant,
         now: Instant,
     ) {
-        if self.may_promise(host) {
-            self.needs_record |= Some(&until) > self.recorded.0.get(&host);
-            self.as_candidate.retain(|_, promise| promise.until > now);
-            let promise = self.as_candidate.entry(host).or_insert(CandidatePromise { until, ring_seq, run: Some(run) });
-            (promise.until, promise.ring_seq) = (promise.until.max(until), promise.ring_seq.max(ring_seq));
-            promise.run.take_if(|earlier| *earlier != run);
+        if !self.may_promise(host) {
+            return;
+        }
+        self.require_record(host, until);
+        self.as_candidate.retain(|_, promise| promise.until > now);
+
+        let promise = self.as_candidate.entry(host).or_insert(CandidatePromise { until, ring_seq, run: Some(run) });
+        promise.until = promise.until.max(until);
+        promise.ring_seq = promise.ring_seq.max(ring_seq);
+        if promise.run != Some(run) {
+            promise.run = None;
         }
     }
 
@@ -202,8 +236,9 @@ impl Promises {
     /// of the holder's statuses is unknown, so the promise can only expire.
     pub fn on_host_status(&mut self, host: NodeId, run: Incarnation, renounces: bool) {
         let Some(promise) = self.as_candidate.get_mut(&host) else { return };
-        promise.run.take_if(|holder| *holder != run);
-        if renounces && promise.run.is_some() {
+        if promise.run != Some(run) {
+            promise.run = None;
+        } else if renounces {
             self.as_candidate.remove(&host);
             self.needs_record = true;
         }
@@ -211,7 +246,12 @@ impl Promises {
 
     /// The expiry of this node's promise, as a candidate, to this `run` of the daemon on `host`.
     pub fn candidate_promise_until(&self, host: NodeId, run: Incarnation) -> Option<Instant> {
-        self.as_candidate.get(&host).filter(|it| it.run.is_none_or(|it| it == run)).map(|promise| promise.until)
+        let promise = self.as_candidate.get(&host)?;
+        let is_for_another_run = promise.run.is_some_and(|holder| holder != run);
+        if is_for_another_run {
+            return None;
+        }
+        Some(promise.until)
     }
 
     fn ends(&self) -> impl Iterator<Item = (NodeId, Instant)> + '_ {
@@ -226,7 +266,10 @@ impl Promises {
     /// Whether quorum on the adopted ring would break a promise to a former member that relies on it.
     pub fn is_broken_by_quorum(&self, now: Instant) -> bool {
         let is_rival = |node: &NodeId| self.adopted.as_ref().is_some_and(|ring| ring.rivals.contains(node));
-        self.made.iter().any(|(node, it)| !self.may_promise(*node) && !is_rival(node) && self.end_of(it) > now)
+        self.made.iter().any(|(node, promise)| {
+            let is_outside = !self.may_promise(*node);
+            is_outside && !is_rival(node) && self.end_of(promise) > now
+        })
     }
 
     pub fn follows_token(&self, node: NodeId) -> bool {
@@ -243,16 +286,22 @@ impl Promises {
     /// Drops the promise to a daemon `incarnation` that has exited, or has left all rings before `ring_seq`. Returns
     /// whether there was such a promise.
     pub fn release(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64) -> bool {
-        let fits = |promise: &Promise| promise.incarnation == incarnation && promise.ring_seq < ring_seq;
-        let is_dropped = self.made.get(&node).is_some_and(fits) && self.made.remove(&node).is_some();
-        self.needs_record |= is_dropped;
-        is_dropped
+        let Some(promise) = self.made.get(&node) else { return false };
+        if promise.incarnation != incarnation || promise.ring_seq >= ring_seq {
+            return false;
+        }
+        self.made.remove(&node);
+        self.needs_record = true;
+        true
     }
 
     /// Drops the previous daemon's promise to a member whose daemon has ended. That daemon was on a ring with this one,
     /// so it was the holder or has succeeded it.
     pub fn release_inherited(&mut self, node: NodeId) {
-        self.needs_record |= self.inherited.remove(&node).is_some();
+        let removed = self.inherited.remove(&node);
+        if removed.is_some() {
+            self.needs_record = true;
+        }
     }
 
     /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`, whether or not that ring uses
@@ -261,7 +310,9 @@ impl Promises {
     pub fn on_leave(&mut self, node: NodeId, ring_seq: u64) {
         self.made.retain(|holder, promise| *holder != node || promise.ring_seq > ring_seq);
         self.as_candidate.retain(|holder, promise| *holder != node || promise.ring_seq > ring_seq);
-        self.needs_record |= self.recorded.0.contains_key(&node);
+        if self.recorded.contains_key(&node) {
+            self.needs_record = true;
+        }
     }
 
     /// The expiry of the promise to this incarnation of a node.
@@ -284,23 +335,33 @@ impl Promises {
         // would wait for the other to confirm a new ring. So the promises to the rivals then forbid only a ring that is
         // a majority.
         let is_rivalry = rule.could_be_quorate(rivals) && !rule.is_majority(members.iter().copied());
-        let binds = |node: &NodeId| members.binary_search(node).is_err() && !(is_rivalry && rivals.contains(node));
-        let last = self.made.iter().filter(|(node, _)| binds(node)).map(|(_, promise)| self.end_of(promise)).max();
-        last.filter(|_| rule.could_be_quorate(members)).unwrap_or_default()
+        let is_absent = |node: &NodeId| members.binary_search(node).is_err();
+        let is_waived = |node: &NodeId| is_rivalry && rivals.contains(node);
+
+        let binding = self.made.iter().filter(|(node, _)| is_absent(node) && !is_waived(node));
+        match binding.map(|(_, promise)| self.end_of(promise)).max() {
+            Some(last) if rule.could_be_quorate(members) => last,
+            _ => Instant(0),
+        }
     }
 
     /// Until when this node's promises as a candidate forbid a ring of these `members`. A candidate has missed the
     /// other nodes' rings, which may have moved the tie-breaker, so it assumes that any node could decide a tie.
     fn as_candidate_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
         let absent = self.as_candidate.iter().filter(|(node, _)| members.binary_search(node).is_err());
-        let last = absent.map(|(_, promise)| promise.until).max();
-        last.filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default()
+        match absent.map(|(_, promise)| promise.until).max() {
+            Some(last) if rule.with_any_tie_holder().could_be_quorate(members) => last,
+            _ => Instant(0),
+        }
     }
 
     /// Until when the previous daemon's promises keep a ring of these `members` from being quorate.
     fn inherited_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
         let absent = self.inherited.iter().filter(|(node, _)| members.binary_search(node).is_err());
-        absent.map(|(_, until)| *until).max().filter(|_| rule.may_be_relied_on(members)).unwrap_or_default()
+        match absent.map(|(_, until)| *until).max() {
+            Some(last) if rule.may_be_relied_on(members) => last,
+            _ => Instant(0),
+        }
     }
 
     /// Permits a ring of these sorted `members`, or returns the time from which it will be permitted.
@@ -314,23 +375,34 @@ impl Promises {
     ) -> Result<Permit, Instant> {
         assert!(members.is_sorted(), "the members of a ring must be sorted");
         let is_merge = change == Change::Merge;
-        let (made, candidate) = (self.made_until(members, rivals, rule), self.as_candidate_until(members, rule));
+        let made_until = self.made_until(members, rivals, rule);
+        let as_candidate_until = self.as_candidate_until(members, rule);
         let could_be_quorate = rule.could_be_quorate(members);
+
         // A merging node without quorum does not wait for its ordinary promises, but it does wait for the short ones
         // that it made as a candidate. The ring that it joins may still have quorum, and would lose it if the merged
         // ring had to withhold quorum until those short promises expire.
-        let from = match is_merge && rule.lacks_quorum() {
-            true => Some(candidate).filter(|_| could_be_quorate).unwrap_or_default(),
-            false => candidate.max(made),
+        let merges_without_quorum = is_merge && rule.lacks_quorum();
+        let forbidden_until = if !merges_without_quorum {
+            made_until.max(as_candidate_until)
+        } else if could_be_quorate {
+            as_candidate_until
+        } else {
+            Instant(0)
         };
-        if from > now {
-            return Err(from);
+        if forbidden_until > now {
+            return Err(forbidden_until);
         }
-        let owed = made.max(candidate).max(self.inherited_until(members, rule)).since(now);
+
+        let inherited_until = self.inherited_until(members, rule);
+        let last_expiry = made_until.max(as_candidate_until).max(inherited_until);
+        let owed = last_expiry.since(now);
+
         // The members' promises to one lost node end at nearly the same time. Withholding quorum for the small
         // difference would cost the other ring its quorum, so the merge waits instead. That wait must fit into the 3 s
         // that the contract allows for a return.
-        if is_merge && owed > Span::ZERO && owed <= RECORD_AHEAD * 4 {
+        let owes_little = owed > Span::ZERO && owed <= RECORD_AHEAD * 4;
+        if is_merge && owes_little {
             return Err(now + owed);
         }
         Ok(Permit { members: members.to_vec(), could_be_quorate, rivals: rivals.to_vec(), owed })
@@ -338,9 +410,12 @@ impl Promises {
 
     /// Records the ring that this node adopts. If it could be quorate, promises to nodes outside it are not renewed.
     pub fn adopt(&mut self, permit: Permit) {
-        self.adopted = permit.could_be_quorate.then_some(permit);
+        self.adopted = if permit.could_be_quorate { Some(permit) } else { None };
+
         let outside = Vec::from_iter(self.made.keys().copied().filter(|node| !self.may_promise(*node)));
-        outside.into_iter().for_each(|node| self.stop_renewing(node));
+        for node in outside {
+            self.stop_renewing(node);
+        }
     }
 
     /// The adopted ring has ended, or was never installed.
@@ -436,8 +511,11 @@ mod tests {
     fn a_host_renounces_only_a_promise_that_no_other_run_of_its_daemon_holds() {
         let permits = [&[RUN][..], &[Incarnation(99)], &[Incarnation(99), RUN]].map(|holders| {
             let mut promises = Promises::default();
-            holders.iter().for_each(|run| promises.promise_as_candidate((NodeId(3), *run), 8, at(2), at(1)));
-            promises.on_host_status(NodeId(3), RUN, true);
+            for run in holders {
+                promises.promise_as_candidate((NodeId(3), *run), 8, at(2), at(1));
+            }
+            let renounces = true;
+            promises.on_host_status(NodeId(3), RUN, renounces);
             ask(&promises, &[1, 2], 1)
         });
         assert_eq!(permits, [Ok(at(0)), Err(at(2)), Err(at(2))]);
@@ -447,8 +525,9 @@ mod tests {
     fn a_late_status_of_an_earlier_daemon_lets_no_older_status_of_the_holder_end_a_promise() {
         let mut promises = Promises::default();
         promises.promise_as_candidate((NodeId(3), RUN), 8, at(2), at(1));
-        promises.on_host_status(NodeId(3), Incarnation(99), true);
-        promises.on_host_status(NodeId(3), RUN, true);
+        let renounces = true;
+        promises.on_host_status(NodeId(3), Incarnation(99), renounces);
+        promises.on_host_status(NodeId(3), RUN, renounces);
         assert_eq!(ask(&promises, &[1, 2], 1), Err(at(2)));
     }
 

@@ -59,9 +59,13 @@ impl Leases {
     /// quorate one owes nothing, and a classic ring, which has no `offer`, cannot withhold quorum. The promises may
     /// come from a ring with a longer timeout, so only the highest possible one limits a corrupt value.
     pub fn agree(&mut self, offer: Option<&LeaseOffer>) {
-        let owing = offer.filter(|offer| !offer.extends_quorum);
-        self.owed =
-            owing.map_or(Span::ZERO, |offer| Span::from_millis(offer.owed_ms.min(2 * FAILURE_TIMEOUT_MS.end()).into()));
+        self.owed = match offer {
+            Some(offer) if !offer.extends_quorum => {
+                let owed_ms = offer.owed_ms.min(2 * FAILURE_TIMEOUT_MS.end());
+                Span::from_millis(owed_ms.into())
+            }
+            _ => Span::ZERO,
+        };
     }
 
     /// The adopted ring is installed. It withholds quorum for the time that it owes.
@@ -126,8 +130,10 @@ impl Leases {
     /// A member has announced that the promises to absent nodes have expired, or that an operator has overridden them.
     /// `members` are those of the ring, unless it has ended meanwhile.
     pub fn end_withholding(&mut self, members: Option<&[NodeId]>) {
-        if let Some(members) = members.filter(|_| self.withholds_until().is_some()) {
-            self.promises.keep_only(members);
+        if let Some(members) = members {
+            if self.withholds_until().is_some() {
+                self.promises.keep_only(members);
+            }
         }
         self.suspension.end_withholding();
     }

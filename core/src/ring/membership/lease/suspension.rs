@@ -16,9 +16,9 @@ pub struct Suspension {
     owed_until: Option<Instant>,
     /// Expires at that time. It starts only once the ring has synchronized.
     timer: Timer,
-    /// Whether it has expired, and the members have yet to be told.
+    /// Whether the timer has expired, and this node has yet to announce that to the members.
     is_due: bool,
-    /// Whether the ring lacks only the vote of its quorum device, and will wait for former members when it gets that.
+    /// Whether the ring lacks only the vote of its quorum device, and will then wait for former members.
     awaits_vote: bool,
 }
 
@@ -43,7 +43,10 @@ impl Suspension {
 
     /// A ring was installed that must withhold quorum for the time `owes`.
     pub fn on_install(&mut self, owes: Span, now: Instant) {
-        *self = Suspension { owed_until: (owes > Span::ZERO).then(|| now + owes), ..Suspension::default() };
+        *self = Suspension::default();
+        if owes > Span::ZERO {
+            self.owed_until = Some(now + owes);
+        }
     }
 
     pub fn awaits_vote(&self) -> bool {
@@ -56,7 +59,9 @@ impl Suspension {
 
     /// Makes a ring that has synchronized withhold quorum at least until this time.
     pub fn withhold_until(&mut self, until: Instant) {
-        self.timer.set(*self.owed_until.insert(self.owed_until.unwrap_or_default().max(until)));
+        let until = self.owed_until.unwrap_or_default().max(until);
+        self.owed_until = Some(until);
+        self.timer.set(until);
     }
 
     /// Called when the new ring has synchronized. The ring has now computed its own quorum state, which depends on no
@@ -75,7 +80,9 @@ impl Suspension {
     /// Returns true if the timer expires at `due`.
     pub fn expire(&mut self, due: Instant) -> bool {
         let expired = self.timer.expire(due);
-        self.is_due |= expired;
+        if expired {
+            self.is_due = true;
+        }
         expired
     }
 
@@ -85,6 +92,8 @@ impl Suspension {
     }
 
     pub fn end_withholding(&mut self) {
-        (self.owed_until, self.timer, self.is_due) = Default::default();
+        self.owed_until = None;
+        self.timer.stop();
+        self.is_due = false;
     }
 }

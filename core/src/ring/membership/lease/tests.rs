@@ -12,7 +12,8 @@ fn at(seconds: u64) -> Instant {
 
 /// Node 1 on a ring with three of five nodes. The promise of node 3 lapses long before that of node 2.
 fn host() -> Leases {
-    let (mut leases, members) = (Leases::default(), [1, 2, 3].map(|id| (NodeId(id), RUN)).to_vec());
+    let mut leases = Leases::default();
+    let members = [1, 2, 3].map(|id| (NodeId(id), RUN)).to_vec();
     leases.watch(Agreement { ring: RingId { rep: NodeId(1), seq: 8 }, terms: TERMS, members }, NodeId(1), at(0));
     leases.on_answer(NodeId(3), at(1), TIMEOUT);
     leases.on_answer(NodeId(2), at(20), TIMEOUT);
@@ -26,7 +27,8 @@ fn promise(echo: u64) -> Status {
 
 #[test]
 fn the_promise_of_a_node_that_has_not_noticed_its_removal_does_not_count() {
-    let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
+    let mut leases = host();
+    let rule = QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId));
     leases.on_candidate_status(NodeId(4), at(5), &Status { members: Vec::new(), ..promise(100) });
     assert_eq!(leases.expiry(NodeId(1), &rule), Some(TERMS.lease_end(at(1), TIMEOUT)));
 }
@@ -34,7 +36,8 @@ fn the_promise_of_a_node_that_has_not_noticed_its_removal_does_not_count() {
 /// Nodes 1, 3 and 4 have lowered their threshold to two votes, and are admitting node 2.
 #[test]
 fn the_promise_of_a_guest_does_not_count_beside_a_lowered_threshold() {
-    let (mut leases, members) = (Leases::default(), [1, 2, 3, 4].map(|id| (NodeId(id), RUN)).to_vec());
+    let mut leases = Leases::default();
+    let members = [1, 2, 3, 4].map(|id| (NodeId(id), RUN)).to_vec();
     leases.watch(Agreement { ring: RingId { rep: NodeId(1), seq: 8 }, terms: TERMS, members }, NodeId(1), at(0));
     for (node, second) in [(2, 20), (3, 1), (4, 1)] {
         leases.on_answer(NodeId(node), at(second), TIMEOUT);
@@ -47,9 +50,11 @@ fn the_promise_of_a_guest_does_not_count_beside_a_lowered_threshold() {
 
 #[test]
 fn a_host_relies_on_no_promise_that_it_has_renounced_even_if_that_arrives_later() {
-    let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
+    let mut leases = host();
+    let rule = QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId));
     let expiry = |leases: &Leases| leases.expiry(NodeId(1), &rule);
-    let [alone, helped] = [1, 5].map(|second| Some(TERMS.lease_end(at(second), TIMEOUT)));
+    let alone = Some(TERMS.lease_end(at(1), TIMEOUT));
+    let helped = Some(TERMS.lease_end(at(5), TIMEOUT));
     leases.on_candidate_status(NodeId(4), at(5), &promise(100));
     assert_eq!(expiry(&leases), helped);
     leases.renounce_candidates(101);
@@ -62,7 +67,8 @@ fn a_host_relies_on_no_promise_that_it_has_renounced_even_if_that_arrives_later(
 
 #[test]
 fn a_promise_from_before_the_last_synchronization_does_not_count() {
-    let (mut leases, rule) = (host(), QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId)));
+    let mut leases = host();
+    let rule = QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId));
     leases.on_synchronized(100);
     leases.on_candidate_status(NodeId(4), at(5), &promise(100));
     assert_eq!(leases.expiry(NodeId(1), &rule), Some(TERMS.lease_end(at(1), TIMEOUT)));
@@ -83,7 +89,8 @@ fn the_last_moments_of_a_promise_leave_its_holder_the_whole_margin() {
     let rule = QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId));
     for promise_ms in [1, 72, 199] {
         let time = Span::from_millis(promise_ms.into());
-        let (mut by_member, mut by_candidate) = (host(), host());
+        let mut by_member = host();
+        let mut by_candidate = host();
         by_member.on_answer(NodeId(3), at(15), time);
         by_candidate.on_candidate_status(NodeId(4), at(15), &Status { promise_ms, ..promise(100) });
         for leases in [by_member, by_candidate] {

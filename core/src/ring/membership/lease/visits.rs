@@ -50,30 +50,48 @@ impl Visits {
     /// Records a visit. Returns whether it is productive.
     #[inline]
     pub fn record(&mut self, token: &mut Token, me: NodeId, reach: Reach, now: Instant) -> bool {
+        // The first visit is compared with itself, as if nothing had changed and no promise had been made.
         let visit = Visit { at: now, sent: reach.deliverable, deliverable: reach.deliverable, has_promised: false };
         let previous = self.last.unwrap_or(visit);
-        let (has_all, has_advanced) = (reach.received == token.seq, reach.deliverable != previous.deliverable);
-        let is_complete = has_all && (has_advanced || previous.sent.is_up_to(reach.deliverable));
+
+        let has_all_frames = reach.received == token.seq;
+        let can_deliver_more = reach.deliverable != previous.deliverable;
+        let is_stuck = !can_deliver_more && !previous.sent.is_up_to(reach.deliverable);
+        let is_complete = has_all_frames && !is_stuck;
+
         // A stall is over only when the messages that have waited for it are delivered, and not just some earlier
         // frame.
-        let has_caught_up = self.backlog.take_if(|seq| seq.is_up_to(reach.deliverable)).is_some();
-        let has_advanced = has_advanced && self.backlog.is_none();
-        if previous.has_promised && token.withholder == NodeId(0) {
+        let has_caught_up = self.backlog.is_some_and(|seq| seq.is_up_to(reach.deliverable));
+        if has_caught_up {
+            self.backlog = None;
+        }
+        let has_advanced = can_deliver_more && self.backlog.is_none();
+
+        let arrives_unmarked = token.withholder == NodeId(0);
+        if previous.has_promised && arrives_unmarked {
             self.renewed = Some(previous.at);
         }
-        if now.since(self.productive) > PROMPT {
+
+        let is_delivery_late = now.since(self.productive) > PROMPT;
+        if is_delivery_late {
             token.withholder = me;
-            self.backlog.get_or_insert(token.seq);
+            if self.backlog.is_none() {
+                self.backlog = Some(token.seq);
+            }
             // If delivery is up to date or has advanced, count the promise from the previous visit. A ring that still
             // delivers then survives even if all its rotations are late.
             if is_complete || has_advanced {
                 self.promised = previous.at;
             }
-        } else if [NodeId(0), me].contains(&token.withholder) {
-            (self.promised, token.withholder) = (now, NodeId(0));
+        } else if arrives_unmarked || token.withholder == me {
+            self.promised = now;
+            token.withholder = NodeId(0);
         }
         self.last = Some(Visit { sent: token.seq, has_promised: token.withholder == NodeId(0), ..visit });
-        let is_productive = is_complete || has_advanced && (has_caught_up || now.since(previous.at) <= PROMPT);
+
+        let is_rotation_prompt = now.since(previous.at) <= PROMPT;
+        let has_advanced_enough = has_advanced && (has_caught_up || is_rotation_prompt);
+        let is_productive = is_complete || has_advanced_enough;
         if is_productive {
             self.productive = now;
         }
