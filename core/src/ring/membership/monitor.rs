@@ -9,7 +9,8 @@
 //! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`).
 //! - A member that exceeds the stall limit, or a stall budget that the operator has set, is rejected (`limits`).
 //!
-//! The last two rules rest during a classic gather, in which the joins and corosync's timeouts choose the members.
+//! The last two rules do not apply during a classic gather, in which the joins and corosync's timeouts choose the
+//! members.
 //!
 //! A *long visit* is a token visit whose frames take so long to transmit that the token is late although no node has
 //! failed. `Terms::ticks` and `Terms::margin` define the tick and the margin, and the parent module the other terms.
@@ -86,8 +87,9 @@ pub struct Scene<'a> {
     /// Whether the next ring is formed in a closed gather.
     ///
     /// A rejection restarts any gather, but only a closed one then proposes another ring. A classic one commits to the
-    /// same members again, and reinstates them. If they followed each other's rejections there, each would renew the
-    /// others' in every tick, and a commit token that needs longer than a tick would never get round.
+    /// same members again, and reinstates them. If the members followed each other's rejections there, each rejection
+    /// would cause new ones in every tick, and a commit token that needs longer than a tick would never complete its
+    /// rotations.
     pub is_closed: bool,
     /// The sequence number of the ring's newest frame, and that frame's sender.
     pub high: (Seq, NodeId),
@@ -135,7 +137,8 @@ pub struct Monitor {
     rejections: Rejections,
     /// When this node resumed from a pause that outlasted the members' promises.
     resumed: Option<Instant>,
-    /// When this node learned of its removal although it had noticed no long stall. Its clock has then stood still.
+    /// When this node learned of its removal although it had noticed no long stall. That shows that this node was
+    /// paused, and that its clock stopped during the pause.
     surprised: Option<Instant>,
 }
 
@@ -158,20 +161,28 @@ impl Monitor {
     #[inline]
     pub fn on_visit(&mut self, terms: Terms, progress: bool, is_quiet: bool, sent: u32, now: Instant) {
         if progress {
-            self.stalls.on_progress(if is_quiet { terms.hold() - terms.shortest_hold() } else { Span::ZERO }, now);
+            let held = if is_quiet { terms.hold() - terms.shortest_hold() } else { Span::ZERO };
+            self.stalls.on_progress(held, now);
         }
-        (self.receiving, self.suspects) = (false, 0);
-        self.pacer.check_at(self.quiet_until(terms));
-        if now < self.quiet_until(terms) {
+        self.receiving = false;
+        self.suspects = 0;
+
+        let quiet_until = self.quiet_until(terms);
+        self.pacer.check_at(quiet_until);
+        if now < quiet_until {
             self.pacer.end_grace();
             self.silence.end();
-            (self.resumed, self.surprised) = (None, None);
+            self.resumed = None;
+            self.surprised = None;
         }
-        // If this node's link slows down, its statuses queue up behind its data. The members can then renew their
+
+        // If this node's link slows down, its statuses queue up after its data. The members can then renew their
         // promises only by echoing a timestamp that left earlier. So if the failure timeout is set below its default, a
         // heavy sender sends them a new timestamp regularly.
-        if sent > MAX_MESSAGES && terms.is_shortened() && now.since(self.stamped) > terms.stall_limit / 8 {
-            (self.stamped, self.stamps_due) = (now, true);
+        let needs_stamps = sent > MAX_MESSAGES && terms.is_shortened();
+        if needs_stamps && now.since(self.stamped) > terms.stall_limit / 8 {
+            self.stamped = now;
+            self.stamps_due = true;
             self.pacer.set_deadline(Some(now));
         }
     }
@@ -184,43 +195,58 @@ impl Monitor {
 
     /// The flags that describe this node's side of a stall.
     pub fn flags(&self, state: &State, now: Instant) -> u16 {
-        let flags = [
-            (flag::STALLED, self.leases.terms.is_some() && self.stalls.is_stalled(now)),
-            (flag::RECEIVING, self.receiving),
-            (flag::WAITING, self.suspects > 0),
-            (flag::WAITING_FOR_MANY, self.suspects > 1),
-            (flag::ACCUSES, self.leases.all().any(|(_, it)| it.rejected.is_some_and(Cause::is_stall))),
-            (flag::DEVICE, self.sync.device && *state == State::Synchronizing),
-        ];
-        flags.iter().filter(|(_, set)| *set).fold(0, |all, (flag, _)| all | flag)
+        let mut flags = 0;
+        if self.leases.terms.is_some() && self.stalls.is_stalled(now) {
+            flags |= flag::STALLED;
+        }
+        if self.receiving {
+            flags |= flag::RECEIVING;
+        }
+        if self.suspects > 0 {
+            flags |= flag::WAITING;
+        }
+        if self.suspects > 1 {
+            flags |= flag::WAITING_FOR_MANY;
+        }
+        if self.leases.all().any(|(_, member)| member.rejected.is_some_and(Cause::is_stall)) {
+            flags |= flag::ACCUSES;
+        }
+        if self.sync.device && *state == State::Synchronizing {
+            flags |= flag::DEVICE;
+        }
+        flags
     }
 
     /// Rejects a member, and logs why.
     pub fn reject(&mut self, node: NodeId, cause: Cause, now: Instant, outputs: &mut Outputs) {
         let is_first = !self.leases.has_rejected();
-        if !self.leases.reject(node, cause, now) {
+        let was_active = self.leases.reject(node, cause, now);
+        if !was_active {
             return;
         }
+
         let is_sudden = self.leases.terms.is_some_and(|terms| now.since(self.stalls.progress()) < terms.timeout / 4);
         if is_sudden && matches!(cause, Cause::MovedOn | Cause::RejectsThisNode) {
             self.surprised = Some(now);
         }
         self.stalls.restart_wait(now);
-        outputs.extend(cause.observation(node).map(Into::into));
         if !matches!(cause, Cause::Ended | Cause::Left) {
             self.rejections = Rejections::Urgent;
         } else if self.rejections == Rejections::None {
             self.rejections = Rejections::OnlyExits;
         }
-        match cause {
-            Cause::Left | Cause::Resigned | Cause::Omitted => {
-                log(outputs, LogLevel::Info, format!("Removing node {}: {cause}", node.0));
-            }
-            _ if is_first => {
-                let text = format!("A processor failed, forming new configuration (node {}: {cause})", node.0);
-                log(outputs, LogLevel::Warning, text);
-            }
-            _ => log(outputs, LogLevel::Warning, format!("Also removing node {}: {cause}", node.0)),
+
+        if let Some(observation) = cause.observation(node) {
+            outputs.push_back(observation.into());
+        }
+        let is_planned = matches!(cause, Cause::Left | Cause::Resigned | Cause::Omitted);
+        if is_planned {
+            log(outputs, LogLevel::Info, format!("Removing node {}: {cause}", node.0));
+        } else if is_first {
+            let text = format!("A processor failed, forming new configuration (node {}: {cause})", node.0);
+            log(outputs, LogLevel::Warning, text);
+        } else {
+            log(outputs, LogLevel::Warning, format!("Also removing node {}: {cause}", node.0));
         }
     }
 
@@ -237,15 +263,19 @@ impl Monitor {
         self.surprised
     }
 
-    /// Whether this node has just resumed from a pause, and a member has gone on without it meanwhile. Lapsed promises
-    /// alone do not prove that: the members may have been paused too, and candidates may keep up the lease.
+    /// Whether this node has just resumed from a pause, and a member has rejected it or formed a new ring meanwhile.
+    /// Lapsed promises alone do not prove that: the members may have been paused too, and candidates may keep up the
+    /// lease.
     pub fn was_removed_in_pause(&self, now: Instant) -> bool {
-        let Some((resumed, terms)) = self.resumed.zip(self.leases.terms) else { return false };
-        now < resumed + terms.round() && self.leases.all().any(|(_, member)| member.has_gone_on())
+        let Some(resumed) = self.resumed else { return false };
+        let Some(terms) = self.leases.terms else { return false };
+        let has_just_resumed = now < resumed + terms.round();
+        has_just_resumed && self.leases.all().any(|(_, member)| member.has_gone_on())
     }
 
-    /// Whether the members that have gone on without this node could be quorate, together with the nodes on their side.
-    /// If they could not, the silent members may have paused with this node, and no quorum is waiting for its own to end.
+    /// Whether the members that have rejected this node, or have formed a new ring without it, could be quorate
+    /// together with the nodes on their side. If they could not, the silent members may have paused with this node, and
+    /// no other ring is waiting for this node to give up quorum.
     fn is_left_behind(&self, rule: &QuorumRule) -> bool {
         let mut side = BTreeSet::new();
         for (_, member) in self.leases.all() {
@@ -263,27 +293,34 @@ impl Monitor {
     }
 
     /// Gives the members time to answer if this node has not run for a while.
-    pub fn notice_pause(&mut self, peers: &Peers, rule: &QuorumRule, &Env { me, now, .. }: &Env) {
+    pub fn notice_pause(&mut self, peers: &Peers, rule: &QuorumRule, env: &Env) {
+        let Env { me, now, .. } = *env;
         let pause = self.pacer.pause(now);
-        let Some(terms) = self.leases.terms.filter(|terms| pause > terms.margin()) else { return };
-        let round_trip =
-            self.leases.all().map(|(node, _)| peers[node].contact.round_trip.latest()).min().unwrap_or_default();
+        let Some(terms) = self.leases.terms else { return };
+        if pause <= terms.margin() {
+            return;
+        }
+
+        let round_trips = self.leases.all().map(|(node, _)| peers[node].contact.round_trip.latest());
+        let round_trip = round_trips.min().unwrap_or_default();
         // Frames have queued up during the pause. Extra time to read them is granted only if all members' promises to
         // this node have lapsed anyway. It grows with the time since the last of them lapsed.
         self.leases.update();
         let lapsed = self.leases.all().map(|(_, member)| now.since(self.leases.lapses_at(member, terms))).min();
         let reading = (lapsed.unwrap_or_default() / READING_SPEEDUP).min(READING_MAX);
         let mut grace = terms.margin() + round_trip.min(terms.margin()) * 2 + reading;
-        if self.leases.all().all(|(_, member)| self.leases.lapses_at(member, terms) <= now + terms.margin()) {
+
+        let lapses_soon = |member: &Member| self.leases.lapses_at(member, terms) <= now + terms.margin();
+        let has_outlasted_promises = self.leases.all().all(|(_, member)| lapses_soon(member));
+        if has_outlasted_promises {
             self.resumed = Some(now);
             // A node that could be quorate alone has no quorum to give up, and so can wait as long as corosync.
-            grace = if rule.could_be_quorate(&[me]) && self.leases.expiry(me, rule).is_none() {
-                grace.max(terms.round())
-            } else {
-                grace
-            };
+            if rule.could_be_quorate(&[me]) && self.leases.expiry(me, rule).is_none() {
+                grace = grace.max(terms.round());
+            }
         }
         self.pacer.resume(grace, now);
+
         // The other machines may have paused too. After a shorter pause the leases leave time for them to resume, and
         // an extension would only keep a cut-off node quorate beyond the margin of sbd.
         if pause >= terms.timeout / 2 {
@@ -291,6 +328,7 @@ impl Monitor {
             // The token may be lost meanwhile. As on corosync, members that answer get a round to pass it on.
             self.leases.spared_until = now + terms.round();
         }
+
         self.leases.excuse_all(now);
         self.suspects = 0;
         self.stalls.observe(Elapsed::Excused, now);
@@ -370,76 +408,105 @@ impl Monitor {
     /// Whether a large ring must poll all members without its usual pause between rounds (`Leases::slack`), because
     /// this node's lease is about to expire.
     fn needs_round(&self, terms: Terms, scene: &Scene<'_>) -> bool {
-        let is_near = |expiry: Instant| scene.env.now < expiry && expiry <= scene.env.now.after(terms.late());
-        self.leases.slack() > Span::ZERO && self.leases.expiry(scene.env.me, scene.rule).is_some_and(is_near)
+        let Env { me, now, .. } = *scene.env;
+        let is_large_ring = self.leases.slack() > Span::ZERO;
+        if !is_large_ring {
+            return false;
+        }
+        let Some(expiry) = self.leases.expiry(me, scene.rule) else { return false };
+        now < expiry && expiry <= now.after(terms.late())
     }
 
     /// Returns true if this node or any active member that has answered recently reports `flag`.
     fn anyone_says(&self, flag: u16, scene: &Scene<'_>) -> bool {
+        let now = scene.env.now;
+        if self.flags(scene.state, now) & flag != 0 {
+            return true;
+        }
+
         // Go by the arrival time of the status: on a slow link, even a recent one echoes an old request.
         let limit = STALL + self.leases.slack();
-        let is_recent = |node| scene.peers[node].contact.heard.is_some_and(|at| scene.env.now.since(at) <= limit);
-        self.flags(scene.state, scene.env.now) & flag != 0
-            || self.leases.active().any(|(node, member)| member.flags & flag != 0 && is_recent(node))
+        let is_recent = |node| scene.peers[node].contact.heard.is_some_and(|at| now.since(at) <= limit);
+        self.leases.active().any(|(node, member)| member.flags & flag != 0 && is_recent(node))
     }
 
     /// Records the state of the ring and of the answers, once per round of requests.
     fn observe(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
-        let previous = std::mem::replace(&mut self.polled, now);
+        let previous_round = self.polled;
+        self.polled = now;
+
         // If the ring has made progress since the previous round, the evidence belongs to an earlier stall.
-        if previous < self.stalls.progress().min(self.leases.stall_began()) {
+        if previous_round < self.stalls.progress().min(self.leases.stall_began()) {
             self.leases.excuse_all(now);
         }
         for (node, member) in self.leases.all_mut() {
-            let contact = scene.peers[node].contact;
+            let contact = &scene.peers[node].contact;
             member.responses.judge(contact.replied, contact.allowance(), now);
         }
-        let ((seq, sender), known) = (scene.high, self.newest);
+
+        self.observe_long_visit(terms, scene);
+        let is_any_receiving = self.anyone_says(flag::RECEIVING, scene);
+        let is_device_awaited = self.anyone_says(flag::DEVICE, scene);
+        if is_device_awaited {
+            self.stalls.restart_wait(now);
+        }
+        let elapsed = if is_any_receiving || is_device_awaited { Elapsed::Excused } else { Elapsed::Counted };
+        self.stalls.observe(elapsed, now);
+        if is_any_receiving {
+            self.leases.on_reception(now);
+            self.leases.excuse_all(now);
+        }
+
+        self.review_trust(scene.peers, now);
+    }
+
+    /// Records whether the frames of a long visit are arriving, and renews the promise to their sender if they are.
+    fn observe_long_visit(&mut self, terms: Terms, scene: &Scene<'_>) {
+        let now = scene.env.now;
+        let (seq, sender) = scene.high;
+        let known = self.newest;
         if known.seq != seq {
             self.newest = Newest { seq, sender, seen: now };
             // Only growth in two consecutive checks indicates a long visit. The frames of a short visit arrive
             // together, however late its token was. Frames that the last token has counted belong to no later visit.
-            let is_new = known.seen > self.leases.visit() && self.leases.seq().is_none_or(|it| it.is_before(known.seq));
-            if is_new && now.since(known.seen) <= STALL {
+            let was_seen_after_token = known.seen > self.leases.visit();
+            let is_uncounted = self.leases.seq().is_none_or(|counted| counted.is_before(known.seq));
+            let is_consecutive = now.since(known.seen) <= STALL;
+            if was_seen_after_token && is_uncounted && is_consecutive {
                 self.streamed = now;
                 if known.sender == sender {
                     self.leases.on_frames(sender, now);
                 }
             }
         }
+
         // Frames that came with the last token do not count.
-        let is_late = |at: Instant| at.since(self.leases.visit()) > (terms.late() + terms.ticks(1)).max(STALL);
-        self.receiving = is_late(self.streamed) && now.since(self.streamed) <= STALL;
-        let (receiving, device) = (self.anyone_says(flag::RECEIVING, scene), self.anyone_says(flag::DEVICE, scene));
-        if device {
-            self.stalls.restart_wait(now);
-        }
-        let elapsed = if receiving || device { Elapsed::Excused } else { Elapsed::Counted };
-        self.stalls.observe(elapsed, now);
-        if receiving {
-            self.leases.on_reception(now);
-            self.leases.excuse_all(now);
-        }
-        self.review_trust(scene.peers, now);
+        let usual_delay = (terms.late() + terms.ticks(1)).max(STALL);
+        let came_long_after_token = self.streamed.since(self.leases.visit()) > usual_delay;
+        let are_still_arriving = now.since(self.streamed) <= STALL;
+        self.receiving = came_long_after_token && are_still_arriving;
     }
 
     /// Reassesses how likely each member is to be the cause of the stall.
     fn review_trust(&mut self, peers: &Peers, now: Instant) {
-        let (worst, is_explained) = (self.leases.worst_wait(now), self.leases.has_rejected());
-        self.suspects = self.leases.all().filter(|(_, it)| it.responses.waited(now) >= verdict::SUSPECT_AFTER).count();
+        let worst = self.leases.worst_wait(now);
+        let is_explained = self.leases.has_rejected();
+        let is_suspect = |member: &Member| member.responses.waited(now) >= verdict::SUSPECT_AFTER;
+        self.suspects = self.leases.all().filter(|(_, member)| is_suspect(member)).count();
+
         // If a member waits for several others, suspect only that member: its bad paths explain why the others wait.
-        let has_many = self.leases.active().any(|(_, member)| member.flags & flag::WAITING_FOR_MANY != 0);
-        let waits = if has_many { flag::WAITING_FOR_MANY } else { flag::WAITING };
+        let one_waits_for_many = self.leases.active().any(|(_, member)| member.flags & flag::WAITING_FOR_MANY != 0);
+        let waiting_flag = if one_waits_for_many { flag::WAITING_FOR_MANY } else { flag::WAITING };
+
         for (node, member) in self.leases.all_mut() {
-            let contact = peers[node].contact;
+            let contact = &peers[node].contact;
+            let lately = LATELY + contact.allowance() + contact.backoff * 2;
             member.trust = verdict::trust(Evidence {
                 waited: member.responses.waited(now),
                 worst,
-                has_missed_lately: member
-                    .responses
-                    .has_missed_within(LATELY + contact.allowance() + contact.backoff * 2, now),
-                is_waiting: member.flags & waits != 0,
+                has_missed_lately: member.responses.has_missed_within(lately, now),
+                is_waiting: member.flags & waiting_flag != 0,
                 is_explained,
             });
         }
@@ -449,8 +516,11 @@ impl Monitor {
     /// quorate anyway.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
         let nodes = Vec::from_iter(self.leases.all().map(|(node, _)| node).chain([scene.env.me]));
+        if !scene.rule.could_be_quorate(&nodes) {
+            return None;
+        }
         let time = if scene.env.rules.on(Mutation::MinorityRing) { terms.margin() / 2 } else { Span::ZERO };
-        scene.rule.could_be_quorate(&nodes).then(|| expiry + time)
+        Some(expiry + time)
     }
 
     /// If this node's lease has expired, rejects the members whose promises have lapsed, so that it can form a ring
@@ -458,44 +528,69 @@ impl Monitor {
     /// lapse. If the new ring is not ready by the hard deadline, quorum is suspended. Without a quorum provider, the
     /// node forms a ring of one instead, because nothing else would tell its clients.
     fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
-        let (now, is_enabled) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
-        let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| is_enabled && *expiry <= now)?;
-        let lapsing = |(_, member): &(NodeId, &Member)| {
-            let has_missed = member.responses.has_missed_within(terms.late(), now);
-            // Reinstated and hung members are kept, because they will renew their promises. A reinstated member does so
-            // when it forwards the new ring's token, and a hung one does so when it resumes.
-            !member.reinstated
-                && !member.is_hung(terms, now)
-                && self.leases.lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
-        };
-        let silent: Vec<_> =
-            self.leases.active().filter(lapsing).map(|(node, it)| (node, now.since(it.responses.answered()))).collect();
+        let Env { me, now, .. } = *scene.env;
+        let expiry = self.leases.expiry(me, scene.rule)?;
+        if expiry > now || !scene.env.rules.on(Mutation::StepDown) {
+            return None;
+        }
+
+        let mut lapsing = Vec::new();
+        for (node, member) in self.leases.active() {
+            if self.is_lapsing(member, terms, now) {
+                lapsing.push((node, now.since(member.responses.answered())));
+            }
+        }
         let mut companions: BTreeSet<NodeId> = BTreeSet::new();
-        for (node, time) in silent {
-            self.reject(node, Cause::Outvoted(time), now, scene.outputs);
+        for (node, silent_for) in lapsing {
+            self.reject(node, Cause::Outvoted(silent_for), now, scene.outputs);
             companions.extend(self.silence.companions(node, now));
         }
         for node in companions {
             self.reject(node, Cause::Omitted, now, scene.outputs);
         }
-        self.hard_deadline(expiry, terms, scene).filter(|deadline| *deadline <= now)?;
-        if scene.rule.quorate_members.is_some() && scene.env.rules.on(Mutation::MinorityRing) {
+
+        let deadline = self.hard_deadline(expiry, terms, scene)?;
+        if deadline > now {
+            return None;
+        }
+        let has_quorum_provider = scene.rule.quorate_members.is_some();
+        if has_quorum_provider && scene.env.rules.on(Mutation::MinorityRing) {
             self.leases.step_down();
             return None;
         }
         Some(Demand::Resign)
     }
 
+    /// Whether a node that steps down must reject this member, because its promise has lapsed or is about to.
+    fn is_lapsing(&self, member: &Member, terms: Terms, now: Instant) -> bool {
+        // Reinstated and hung members are kept, because they will renew their promises. A reinstated member does so
+        // when it forwards the new ring's token, and a hung one does so when it resumes.
+        if member.reinstated || member.is_hung(terms, now) {
+            return false;
+        }
+        let has_just_missed = member.responses.has_missed_within(terms.late(), now);
+        let horizon = if has_just_missed { now + terms.late() } else { now };
+        self.leases.lapses_at(member, terms) <= horizon
+    }
+
     fn reject_silent(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
-        let delay = if scene.env.rules.on(Mutation::SilentRemoval) { Span(0) } else { terms.stall_limit };
-        let is_silent = |(node, member): &(NodeId, &Member)| match scene.env.rules.on(Mutation::PromiseWait) {
-            true => self.leases.silent_at(*node, member).after(delay) <= now,
-            false => now.since(member.responses.answered()) >= terms.timeout / 2,
-        };
-        let silent: Vec<_> =
-            self.leases.active().filter(is_silent).map(|(node, it)| (node, silence(it, now))).collect();
-        silent.into_iter().for_each(|(node, cause)| self.reject(node, cause, now, scene.outputs));
+        let delay = if scene.env.rules.on(Mutation::SilentRemoval) { Span::ZERO } else { terms.stall_limit };
+
+        let mut silent = Vec::new();
+        for (node, member) in self.leases.active() {
+            let is_silent = if scene.env.rules.on(Mutation::PromiseWait) {
+                self.leases.silent_at(node, member).after(delay) <= now
+            } else {
+                now.since(member.responses.answered()) >= terms.timeout / 2
+            };
+            if is_silent {
+                silent.push((node, silence(member, now)));
+            }
+        }
+        for (node, cause) in silent {
+            self.reject(node, cause, now, scene.outputs);
+        }
     }
 
     /// The open conflicts, as (active member, its entry in the lease table, an active member that it has rejected).
@@ -508,23 +603,35 @@ impl Monitor {
 
     /// Rejects one party of each conflict. Unless the loser is evident, it first waits for the other members' statuses.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
-        let now = scene.env.now;
-        let Some(age) = self.reports().map(|(_, member, _)| now.since(member.rejects_since)).max() else { return };
-        let pairs = BTreeSet::from_iter(self.reports().map(|(by, _, node)| (by, node)));
-        let parties = pairs.iter().flat_map(|(by, node)| [*by, *node]);
-        let records = BTreeMap::from_iter(
-            BTreeSet::from_iter(parties).into_iter().map(|node| (node, self.record(node, terms, scene))),
-        );
-        let is_lowest = self.leases.active().all(|(node, _)| node > scene.env.me || records.contains_key(&node));
-        let mut losers = verdict::evident_losers(&pairs, &records);
-        if losers.is_empty() && age >= terms.margin() * verdict::margins_to_wait(&records, is_lowest) {
-            losers = verdict::losers(&pairs, &records);
+        let Env { me, now, .. } = *scene.env;
+        let ages = self.reports().map(|(_, accuser, _)| now.since(accuser.rejects_since));
+        let Some(age) = ages.max() else { return };
+
+        let pairs = BTreeSet::from_iter(self.reports().map(|(accuser, _, accused)| (accuser, accused)));
+        let parties = BTreeSet::from_iter(pairs.iter().flat_map(|(accuser, accused)| [*accuser, *accused]));
+        let mut records = BTreeMap::new();
+        for node in parties {
+            records.insert(node, self.record(node, terms, scene));
         }
-        for (node, with) in losers {
-            let cause = match self.leases.get(node) {
-                _ if records[&node].is_guest => Cause::Omitted,
-                Some(member) if records[&node].is_silent && member.responses.is_missing() => silence(member, now),
-                _ => Cause::Conflict(with),
+
+        let is_lowest_uninvolved = self.leases.active().all(|(node, _)| node > me || records.contains_key(&node));
+        let mut losers = verdict::evident_losers(&pairs, &records);
+        if losers.is_empty() {
+            let wait = terms.margin() * verdict::margins_to_wait(&records, is_lowest_uninvolved);
+            if age >= wait {
+                losers = verdict::losers(&pairs, &records);
+            }
+        }
+
+        for (node, opponent) in losers {
+            let record = &records[&node];
+            let cause = if record.is_guest {
+                Cause::Omitted
+            } else {
+                match self.leases.get(node) {
+                    Some(member) if record.is_silent && member.responses.is_missing() => silence(member, now),
+                    _ => Cause::Conflict(opponent),
+                }
             };
             self.reject(node, cause, now, scene.outputs);
         }
@@ -532,22 +639,27 @@ impl Monitor {
 
     /// Collects the evidence against one party of a conflict.
     fn record(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Record {
-        let (now, Some(member)) = (scene.env.now, self.leases.get(node)) else { return Record::default() };
+        let now = scene.env.now;
+        let Some(member) = self.leases.get(node) else { return Record::default() };
         let earliest_since = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
+        let accusers = || self.reports().filter(|(_, _, accused)| *accused == node).map(|(_, accuser, _)| accuser);
+
+        // A member is silent only if it has missed a request, because during short stalls a large ring polls only the
+        // suspects.
+        let is_silent_here = member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now);
+        let is_silent = is_silent_here || accusers().any(|accuser| self.shares_side(accuser, terms, now));
+
         Record {
             is_guest: scene.is_guest(node),
-            // A member is silent only if it has missed a request, because during short stalls a large ring polls only
-            // the suspects.
-            is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now)
-                || self.reports().any(|(_, by, accused)| accused == node && self.shares_side(by, terms, now)),
-            is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
+            is_silent,
+            is_convicted: accusers().any(|accuser| self.shares_verdict(accuser, scene)),
             waits_for_many: self.suspects == 0 && member.flags & flag::WAITING_FOR_MANY != 0,
             is_spare: self.can_spare(&[node], scene),
             is_replaceable: scene.rule.could_be_quorate(&self.with_substitutes(node, scene)),
             is_faulty: is_faulty(member, now),
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
-            stalled: scene.peers[node].budget.charges(now).1,
+            stalled: scene.peers[node].budget.level_at(now),
             is_joining: self.is_joining(member),
             juniority: member.since.since(earliest_since).0 / SAME_AGE.0,
         }
@@ -575,8 +687,11 @@ impl Monitor {
     /// members, and each of them has kept this node waiting for long too. The silence of a single member says nothing
     /// about a conflict once it has ended, because the other members may not have noticed it.
     fn shares_side(&self, accuser: &Member, terms: Terms, now: Instant) -> bool {
+        if accuser.rejects.len() <= 1 {
+            return false;
+        }
         let mut accused = self.leases.all().filter(|(node, _)| accuser.rejects.contains(node));
-        accuser.rejects.len() > 1 && accused.all(|(_, it)| it.responses.waited(now) >= terms.lease() / 2)
+        accused.all(|(_, member)| member.responses.waited(now) >= terms.lease() / 2)
     }
 
     fn is_joining(&self, member: &Member) -> bool {
@@ -585,19 +700,25 @@ impl Monitor {
 
     /// Whether `accuser` has rejected nodes for their stalls, and this node's own evidence agrees for all of them.
     fn shares_verdict(&self, accuser: &Member, scene: &Scene<'_>) -> bool {
-        let (now, half) = (scene.env.now, scene.env.stall_budget().unwrap_or_default() / 2);
+        let accuses_of_stalls = accuser.flags & flag::ACCUSES != 0;
+        if !accuses_of_stalls || !self.can_spare(&accuser.rejects, scene) {
+            return false;
+        }
+
+        let now = scene.env.now;
+        let half_budget = scene.env.stall_budget().unwrap_or_default() / 2;
         let mut accused = self.leases.active().filter(|(node, _)| accuser.rejects.contains(node));
-        accuser.flags & flag::ACCUSES != 0
-            && self.can_spare(&accuser.rejects, scene)
-            && accused.all(|(node, it)| is_faulty(it, now) && scene.peers[node].budget.charges(now).1 >= half)
+        accused.all(|(node, member)| is_faulty(member, now) && scene.peers[node].budget.level_at(now) >= half_budget)
     }
 
     /// The next time at which a promise or this node's lease expires, so that the rules must be applied again.
     fn next_expiry(&self, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
         let expiry = self.leases.expiry(scene.env.me, scene.rule);
-        let silent = self.leases.active().map(|(node, member)| self.leases.silent_at(node, member));
-        let own = [expiry, expiry.and_then(|expiry| self.hard_deadline(expiry, terms, scene))];
-        silent.chain(own.into_iter().flatten()).filter(|at| *at > scene.env.now).min()
+        let hard_deadline = expiry.and_then(|expiry| self.hard_deadline(expiry, terms, scene));
+        let removals = self.leases.active().map(|(node, member)| self.leases.silent_at(node, member));
+
+        let times = removals.chain(expiry).chain(hard_deadline);
+        times.filter(|at| *at > scene.env.now).min()
     }
 
     /// Asserts the invariants. `members` are those of the installed ring.

@@ -6,10 +6,10 @@
 //!
 //! - While all of them are silent, none is removed before the others.
 //! - When the first answers, the others get as much time to follow as that member grants them itself.
-//! - A node that must step down cannot wait, and gives up the whole group.
+//! - A node that must step down cannot wait, and rejects the whole group.
 //!
-//! A split looks the same until a member answers. A member that was cut off has itself been waiting for others, and says
-//! so in its status. The group is then dissolved, because the other side's timeouts have kept running.
+//! A split looks the same until a member answers. A member that was cut off has itself been waiting for others, and
+//! says so in its status. The group is then dissolved, because the other side's timeouts have kept running.
 //!
 //! ```text
 //!            0                               F
@@ -54,7 +54,8 @@ impl CommonSilence {
         match self {
             CommonSilence::None => {}
             CommonSilence::Unbroken(members) => {
-                let has_answered = |node: &NodeId, it: &Member| members.contains(node) && !it.responses.is_missing();
+                let has_answered =
+                    |node: &NodeId, member: &Member| members.contains(node) && !member.responses.is_missing();
                 let first = leases.active().find(|(node, member)| has_answered(node, member));
                 if let Some((_, first)) = first {
                     if first.flags & flag::WAITING != 0 {
@@ -80,7 +81,7 @@ impl CommonSilence {
         false
     }
 
-    /// The members that must be given up together with `node`.
+    /// The members that must be rejected together with `node`.
     pub fn companions(&self, node: NodeId, now: Instant) -> &[NodeId] {
         let members = match self {
             CommonSilence::Unbroken(members) => members,
