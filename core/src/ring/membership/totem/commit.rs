@@ -54,7 +54,8 @@ impl Membership {
     fn adopt(&mut self, ring: RingId, members: &[NodeId], permit: Permit, call: &mut Call<'_>) {
         assert_eq!(members, permit.members(), "the permit must be for this ring");
         self.monitor.leases.adopt(permit);
-        (self.ring, self.ring_seq_max) = (ring, self.ring_seq_max.max(ring.seq));
+        self.ring = ring;
+        self.ring_seq_max = self.ring_seq_max.max(ring.seq);
         self.round.stop();
         self.counters.consecutive_gathers = 0;
         if call.env.rules.on(Mutation::RingSeqStore) {
@@ -63,42 +64,46 @@ impl Membership {
     }
 
     pub fn on_commit_token(&mut self, token: CommitToken, call: &mut Call<'_>) -> Option<Transition> {
-        let (me, nodes) = (call.env.me, token.addrs.len());
-        let own = token.addrs.iter().position(|node| *node == me)?;
-        let sorted = token.addrs.is_sorted_by(|one, next| one < next);
-        if !sorted || nodes < 2 || token.addrs[0] != token.ring.rep || token.ring.seq > number::MAX {
+        let me = call.env.me;
+        let nodes = token.addrs.len();
+        let own_index = token.addrs.iter().position(|node| *node == me)?;
+        let is_sorted = token.addrs.is_sorted_by(|one, next| one < next);
+        let has_valid_members = is_sorted && nodes >= 2 && token.addrs[0] == token.ring.rep;
+        if !has_valid_members || token.ring.seq > number::MAX {
             return None;
         }
+
         // As with joins, a forged token must not exhaust the sequence numbers.
         let followed = number::follow(self.ring_seq_max, token.ring.seq);
         if followed < token.ring.seq {
             self.ring_seq_max = followed;
             return None;
         }
-        let complete = self.origin(call).is_complete(&token, own);
+
+        let is_complete = self.origin(call).is_complete(&token, own_index);
+        let is_same_ring = token.ring == self.ring;
+        let is_later_ring = token.ring.seq > self.ring.seq;
+        // `token_seq` counts the hops, and so distinguishes the token of the second rotation from a retransmitted token
+        // of the first.
+        let is_back_after_second_rotation = self.ring.rep == me && token.token_seq.0 as usize > nodes;
         match &mut self.state {
-            State::Gather if self.round.proposed() == token.addrs && token.ring.seq > self.ring.seq => {
+            State::Gather if self.round.proposed() == token.addrs && is_later_ring => {
                 let permit = self.permit(&token.addrs, call)?;
                 self.shift_to_commit(token, permit, call)
             }
-            State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
+            State::Commit(members) if is_same_ring && is_complete && *members == token.addrs => {
                 Some(self.shift_to_recovery(token, call))
             }
-            // The token is back at the representative after its second rotation. `token_seq` counts the hops, and so
-            // distinguishes it from a retransmitted token of the first rotation. Such a retransmission is ignored: it
-            // means that the token of the second rotation was lost, so this node must keep retransmitting that one.
-            State::Recovery { started: started @ false, .. }
-                if self.ring.rep == me && token.ring == self.ring && token.token_seq.0 as usize > nodes =>
-            {
+            // A retransmitted token of the first rotation is ignored here: it means that the token of the second
+            // rotation was lost, so this node must keep retransmitting that one.
+            State::Recovery { started, .. } if is_same_ring && is_back_after_second_rotation && !*started => {
                 *started = true;
                 Some(Transition::CreateToken)
             }
             // The representative has abandoned the ring and sent a new commit token. Its join for the new attempt
             // arrived before the old token, while this node was still in gather. This node then accepted the old token,
             // and so has committed to the abandoned ring.
-            State::Commit(members) | State::Recovery { members, .. }
-                if *members == token.addrs && token.ring.seq > self.ring.seq =>
-            {
+            State::Commit(members) | State::Recovery { members, .. } if *members == token.addrs && is_later_ring => {
                 Some(self.enter_gather(call))
             }
             _ => None,
@@ -111,14 +116,21 @@ impl Membership {
         permit: Permit,
         call: &mut Call<'_>,
     ) -> Option<Transition> {
-        token.addrs.get(token.memb_index as usize).filter(|node| **node == call.env.me && !call.installing)?;
+        let env = call.env;
+        let is_own_turn = token.addrs.get(token.memb_index as usize) == Some(&env.me);
+        if !is_own_turn || call.installing {
+            return None;
+        }
         self.adopt(token.ring, &token.addrs, permit, call);
-        let owed = self.monitor.leases.owed().max(self.reunion_wait(&token.addrs, call.env.now));
-        let owed = (!self.extends_quorum(&token.addrs)).then_some(owed);
-        self.negotiation.sign(&mut token, call.env.own_terms(), self.exchange.incarnation, owed);
+
+        let for_promises = self.monitor.leases.owed();
+        let for_reunion = self.reunion_wait(&token.addrs, env.now);
+        let owed = if self.extends_quorum(&token.addrs) { None } else { Some(for_promises.max(for_reunion)) };
+        self.negotiation.sign(&mut token, env.own_terms(), self.exchange.incarnation, owed);
         self.origin(call).sign(&mut token);
+
         if !self.is_closed() {
-            self.monitor.leases.reinstate(&token.addrs, call.env.now);
+            self.monitor.leases.reinstate(&token.addrs, env.now);
         }
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
@@ -140,11 +152,14 @@ impl Membership {
         self.counters.recovered += 1;
         self.negotiation.conclude(&token);
         self.monitor.leases.agree(token.lease.as_ref());
+
         // The other members make promises to this node before it gets the first regular token. So from now on, its
         // sentinel must be able to report an exit of the daemon to them.
-        let orders =
-            self.negotiation.agreement.iter().map(|it| it.sentinel_orders(call.env.me, self.exchange.incarnation));
-        call.outputs.extend(orders.map(|orders| Output::Sentinel(Box::new(orders))));
+        if let Some(agreement) = &self.negotiation.agreement {
+            let orders = agreement.sentinel_orders(call.env.me, self.exchange.incarnation);
+            call.outputs.push_back(Output::Sentinel(Box::new(orders)));
+        }
+
         self.update_protection();
         self.state = State::Recovery { members: token.addrs.clone(), transitional, started: false };
         Transition::Recovery(token, entries)
@@ -155,7 +170,9 @@ impl Membership {
     pub(in crate::ring) fn watch(&mut self, env: &Env) {
         let Some(agreement) = self.negotiation.agreement.take() else { return };
         self.admission.merge = None;
-        agreement.members.iter().for_each(|(node, run)| _ = self.peers.meet(*node, *run));
+        for &(node, run) in &agreement.members {
+            self.peers.meet(node, run);
+        }
         self.monitor.watch(agreement, env.me, env.now);
     }
 
@@ -170,8 +187,8 @@ impl Membership {
 
     /// Installs the ring whose recovery is complete. Returns the transitional and the regular configuration.
     pub fn finish_recovery(&mut self, env: &Env, outputs: &mut Outputs) -> [TotemConfchg; 2] {
-        let State::Recovery { members, transitional, .. } = std::mem::replace(&mut self.state, State::Synchronizing)
-        else {
+        let before = std::mem::replace(&mut self.state, State::Synchronizing);
+        let State::Recovery { members, transitional, .. } = before else {
             unreachable!("recovery ends only in the recovery state");
         };
         self.install(members, transitional, env, outputs)
@@ -187,54 +204,78 @@ impl Membership {
         env: &Env,
         outputs: &mut Outputs,
     ) -> [TotemConfchg; 2] {
+        let ring = self.ring;
         let others = |nodes: &[NodeId]| nodes.iter().copied().filter(|node| !stayed.contains(node)).collect::<Vec<_>>();
-        let (ring, left, joined) = (self.ring, others(&self.members), others(&members));
-        let has_same_members = std::mem::replace(&mut self.members, members.clone()) == members;
-        (self.state, self.installed) = (State::Synchronizing, ring);
-        self.settles_by = env.now + if members.len() == 1 { singleton_time(env) } else { env.config.token };
+        let left = others(&self.members);
+        let joined = others(&members);
+        let is_unchanged = left.is_empty() && self.members == members;
+
+        self.members = members.clone();
+        self.state = State::Synchronizing;
+        self.installed = ring;
+        let settling_time = if members.len() == 1 { singleton_time(env) } else { env.config.token };
+        self.settles_by = env.now + settling_time;
+
         self.round.finish();
         self.permit.stop();
         self.install_leases(env, outputs);
         self.admission.on_install(&members);
         self.peers.on_install(&members);
+
         log(outputs, LogLevel::Notice, notices::formed(ring, &joined, &left));
-        let lagging = self.lagging.take();
-        for node in left.iter().copied().filter(|node| lagging == Some(*node) || lagging == Some(env.me)) {
-            let detail = "the token passed, but the data did not".to_owned();
-            outputs.push_back(Observation::Departure { node, reason: Departure::NoData, detail }.into());
-        }
-        let failed = self.leaves.finish(&left);
-        let lost = failed.is_some().then_some(&left[..]);
-        self.disruptions.on_install(lost, left.is_empty() && has_same_members, &env.config, env.now);
-        if let Some(line) = failed {
+        self.report_lagging(&left, env.me, outputs);
+        let failure_notice = self.leaves.finish(&left);
+        let lost = if failure_notice.is_some() { Some(left.as_slice()) } else { None };
+        self.disruptions.on_install(lost, is_unchanged, &env.config, env.now);
+        if let Some(line) = failure_notice {
             log(outputs, LogLevel::Notice, line);
         }
         self.counters.rings += 1;
+
         [
             TotemConfchg { transitional: true, ring, members: stayed, left, joined: Vec::new() },
             TotemConfchg { transitional: false, ring, members, left: Vec::new(), joined },
         ]
     }
 
+    /// Reports which nodes have `left` because the last ring carried the token but not the data. If this node was the
+    /// one that lacked the data, that holds for all of them.
+    fn report_lagging(&mut self, left: &[NodeId], me: NodeId, outputs: &mut Outputs) {
+        let Some(lagging) = self.lagging.take() else { return };
+        for &node in left {
+            if lagging == node || lagging == me {
+                let detail = "the token passed, but the data did not".to_owned();
+                outputs.push_back(Observation::Departure { node, reason: Departure::NoData, detail }.into());
+            }
+        }
+    }
+
     /// Suspends quorum for as long as the installed ring must withhold it (`owed`). Ends the leases if the ring is
     /// classic or has only this node.
     fn install_leases(&mut self, env: &Env, outputs: &mut Outputs) {
-        let (owed, is_alone) = (self.monitor.leases.owed(), self.members.len() == 1);
+        let owed = self.monitor.leases.owed();
+        let is_alone = self.members.len() == 1;
         self.monitor.leases.on_install(is_alone, env.now);
         self.admission.reunion.on_install(owed);
         self.peers.lenient_until = env.now + owed.min(REUNION);
         self.monitor.leases.record(env.now, outputs);
-        if owed > Span::ZERO && self.rule.quorate_members.is_some() && self.rule.could_be_quorate(&self.members) {
+
+        let has_quorum_provider = self.rule.quorate_members.is_some();
+        if owed > Span::ZERO && has_quorum_provider && self.rule.could_be_quorate(&self.members) {
             log(outputs, LogLevel::Notice, notices::owed(owed));
         }
-        match is_alone {
-            true => self.negotiation = Negotiation::alone(env.own_terms()),
-            false => self.negotiation.is_leased = self.negotiation.terms.is_some(),
+
+        if is_alone {
+            self.negotiation = Negotiation::alone(env.own_terms());
+        } else {
+            self.negotiation.is_leased = self.negotiation.terms.is_some();
         }
         self.update_protection();
-        if let (None, Some(watched)) = (self.negotiation.terms, self.monitor.leases.terms) {
+
+        let Some(watched_terms) = self.monitor.leases.terms else { return };
+        if self.negotiation.terms.is_none() {
             let former = self.monitor.leases.clear();
-            self.dismiss(former, watched, env);
+            self.dismiss(former, watched_terms, env);
             outputs.push_back(Output::Sentinel(Box::default()));
         }
     }
@@ -270,6 +311,7 @@ impl Membership {
                 self.admission.reunion.forget(node);
                 continue;
             }
+
             // Polling continues while merge-detects of the node arrive, but none do if IP multicast has stopped
             // working. In that case, `statuses` continues the polling for each status that fails to prove two-way
             // contact (`exchange::Receipt::Unproven`). The first such status can take a failure timeout to come,
@@ -278,11 +320,13 @@ impl Membership {
             self.poll(node, terms.timeout + extra, env.now);
             let Peer { budget, awaits_news, .. } = self.peers.meet(node, member.incarnation);
             *awaits_news = true;
+
             // A ring without a majority charges nothing, because it cannot tell which side caused the stall. A member
             // that was merely omitted from the ring is not charged either.
             if self.admission.is_protected() && member.rejected != Some(Cause::Omitted) {
                 budget.charge(stall, env.stall_budget(), env.now);
-                budget.on_loss(self.monitor.stalls.progress().since(member.since), env.link_up_time(), env.now);
+                let stayed = self.monitor.stalls.progress().since(member.since);
+                budget.on_loss(stayed, env.link_up_time(), env.now);
             }
             if env.rules.on(Mutation::ShortProbation) {
                 budget.on_removal(Probation::ByBudget);

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
-use super::lists::Lists;
 use super::state::{State, Transition};
 use crate::ring::env::{send, successor, Call, Env, Outputs, ALL};
 use crate::ring::membership::admission::rescue::Occasion;
@@ -39,46 +38,72 @@ impl Membership {
 
     /// After entering gather, sends this node's join if it is due, and checks for consensus.
     pub(in crate::ring) fn announce(&mut self, call: &mut Call<'_>) -> Transition {
-        if (self.propose(call) || !self.round.is_closed()) && self.round.is_change_due(call.env) {
-            self.send_join(call);
+        let has_new_permit = self.propose(call);
+        if has_new_permit || !self.round.is_closed() {
+            self.send_changed_join(call);
         }
         self.check_consensus(call).unwrap_or(Transition::Gather)
     }
 
+    /// Sends this node's join after it has changed, either at once or when the join timer expires.
+    fn send_changed_join(&mut self, call: &mut Call<'_>) {
+        let is_due = self.round.schedule_change(call.env);
+        if is_due {
+            self.send_join(call);
+        }
+    }
+
     /// Ends the ring, or the attempt to form one, and enters gather. A classic gather that is running starts again.
     pub(in crate::ring) fn shift_to_gather(&mut self, call: &Call<'_>) {
-        let env @ &Env { me, now, .. } = call.env;
+        let env = call.env;
         self.counters.gathered += 1;
         self.counters.consecutive_gathers += 1;
+
         if let Some(member) = call.stalled {
-            self.lagging = Some(member);
-            self.peers.suspect_paths(&if member == me { self.view().members.to_vec() } else { vec![member] });
+            self.on_lagging_member(member, env);
         }
-        if call.stalled.is_some() && !self.negotiation.is_leased && env.rules.on(Mutation::CalmGather) {
-            // A classic ring cannot test a path before a merge. Without a pause as long as corosync's membership
-            // change, a path that drops large packets would break the ring several times as often as among corosync
-            // nodes.
-            self.backs_off_until = now + env.config.token + env.config.consensus;
-        }
-        if let (State::Commit(members), true) = (&self.state, self.is_slow(env)) {
+        if let State::Commit(members) = &self.state {
             // The commit token may have been dropped for its size, so test the paths to these nodes with full-size
             // frames.
-            self.peers.suspect_paths(members);
+            if self.is_slow(env) {
+                self.peers.suspect_paths(members);
+            }
         }
+
         let before = std::mem::replace(&mut self.state, State::Gather);
-        self.ended = if before.is_operational() { now } else { self.ended };
-        if !self.negotiation.is_leased {
-            self.round.open(&self.members, me);
+        if before.is_operational() {
+            self.ended = env.now;
         }
-        // A rescue may begin during the commit of another ring, and must outlast that.
-        if self.admission.merge.as_ref().is_some_and(|it| before.committed() == Some(&it.members)) || !self.is_closed()
-        {
+        if !self.negotiation.is_leased {
+            self.round.open(&self.members, env.me);
+        }
+
+        // A rescue may begin during the commit of another ring, and must outlast that. So a closed gather ends only a
+        // merge to whose own ring this node had committed.
+        let merge = self.admission.merge.as_ref();
+        let had_committed_to_merge = merge.is_some_and(|merge| before.committed() == Some(&merge.members));
+        if had_committed_to_merge || !self.is_closed() {
             self.abort_merge(env);
         }
+
         self.monitor.leases.abandon();
         self.negotiation.agreement = None;
         self.round.begin(env);
         self.merge_detect.stop();
+    }
+
+    /// Records that the ring ends while `member` receives the token but not the data.
+    fn on_lagging_member(&mut self, member: NodeId, env: &Env) {
+        self.lagging = Some(member);
+        let suspects = if member == env.me { self.view().members.to_vec() } else { vec![member] };
+        self.peers.suspect_paths(&suspects);
+
+        if !self.negotiation.is_leased && env.rules.on(Mutation::CalmGather) {
+            // A classic ring cannot test a path before a merge. Without a pause as long as corosync's membership
+            // change, a path that drops large packets would break the ring several times as often as among corosync
+            // nodes.
+            self.backs_off_until = env.now + env.config.token + env.config.consensus;
+        }
     }
 
     /// Whether the membership change has lasted a token timeout, plus the time that a large ring needs for its joins.
@@ -97,7 +122,8 @@ impl Membership {
         if !self.is_closed() {
             self.send_withdrawal(Withdrawal::Resignation, me, call.outputs);
             let lists = self.round.open(&self.members, me);
-            lists.fail(&Vec::from_iter(lists.proposed().filter(|node| *node != me)));
+            let others = Vec::from_iter(lists.proposed().filter(|node| *node != me));
+            lists.fail(&others);
         }
         self.enter_gather(call)
     }
@@ -116,25 +142,35 @@ impl Membership {
     /// This node and the members that it has not rejected, sorted.
     pub(in crate::ring) fn remaining(&self, me: NodeId) -> Vec<NodeId> {
         let mut members = self.monitor.leases.nodes(|member| member.rejected.is_none());
-        members.insert(members.partition_point(|node| *node < me), me);
+        let own_place = members.partition_point(|node| *node < me);
+        members.insert(own_place, me);
         members
     }
 
     /// Recomputes the proposal of a closed gather. Returns whether this call has obtained a permit for it.
     pub(in crate::ring) fn propose(&mut self, call: &mut Call<'_>) -> bool {
-        let merged = self.admission.merge.as_ref().map(|merge| merge.members.clone());
-        let members = merged.unwrap_or_else(|| self.remaining(call.env.me));
-        let is_new = self.round.propose(&members) && self.permit(&members, call).is_some();
-        if is_new {
-            self.round.on_permit(call.env.now);
+        let members = match &self.admission.merge {
+            Some(merge) => merge.members.clone(),
+            None => self.remaining(call.env.me),
+        };
+        self.round.propose(&members);
+        if !self.round.needs_permit() {
+            return false;
         }
-        is_new
+
+        let permit = self.permit(&members, call);
+        if permit.is_none() {
+            return false;
+        }
+        self.round.on_permit(call.env.now);
+        true
     }
 
     /// Recomputes the proposal, announces a change, and checks for consensus.
     pub(in crate::ring) fn review(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        if self.propose(call) && self.round.is_change_due(call.env) {
-            self.send_join(call);
+        let has_new_permit = self.propose(call);
+        if has_new_permit {
+            self.send_changed_join(call);
         }
         self.check_consensus(call)
     }
@@ -145,45 +181,51 @@ impl Membership {
     /// the successor has received neither broadcast. In a classic gather, and in a closed one that has lasted
     /// `Env::gather_timeout`, every join is broadcast.
     pub(in crate::ring) fn send_join(&mut self, call: &mut Call<'_>) {
-        let env @ &Env { me, .. } = call.env;
-        let round_trips = self
-            .round
-            .proposed()
-            .into_iter()
-            .map(|node| self.peers[node].contact.current_round_trip(Instant(0), env.now));
-        let round_trip = round_trips.max().unwrap_or_default();
-        let Some((proc, failed)) =
-            self.round.take_join(round_trip, env).filter(|_| env.has_peers).map(Lists::into_parts)
-        else {
+        let env = call.env;
+        let me = env.me;
+        let round_trip_to = |node: NodeId| self.peers[node].contact.current_round_trip(Instant(0), env.now);
+        let longest_round_trip = self.round.proposed().into_iter().map(round_trip_to).max().unwrap_or_default();
+        let Some(lists) = self.round.take_join(longest_round_trip, env) else { return };
+        if !env.has_peers {
             return;
-        };
+        }
+
+        let (proc, failed) = lists.into_parts();
         let is_for_all = self.round.broadcasts_joins(env) || self.admission.is_proposer(me);
-        let mut audience = if is_for_all || proc[0] == me { vec![ALL] } else { vec![proc[0], successor(&proc, me)] };
-        audience.dedup();
+        let mut recipients = if is_for_all || proc[0] == me { vec![ALL] } else { vec![proc[0], successor(&proc, me)] };
+        recipients.dedup();
+
         let join = Join { from: me, leaves: false, proc, failed, ring_seq: self.ring.seq };
         let frame = encode(&join, self.mark());
-        audience.into_iter().for_each(|node| send(call.outputs, node, frame.clone()));
+        for node in recipients {
+            send(call.outputs, node, frame.clone());
+        }
     }
 
     /// On consensus, the representative creates the commit token. A ring of one is installed at once instead.
     pub(in crate::ring) fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         let me = call.env.me;
-        if self.round.awaited(me).next().is_some() && call.env.rules.on(Mutation::Consensus) {
+        let have_all_agreed = self.round.awaited(me).next().is_none();
+        if !have_all_agreed && call.env.rules.on(Mutation::Consensus) {
             return None;
         }
+
         let members = self.round.proposed();
         let permit = self.permit(&members, call)?;
         self.admission.on_consensus();
         if members.first() != Some(&me) {
             return None;
         }
-        if self.rescue(Occasion::Consensus, call.env).is_some() {
+
+        let rescue = self.rescue(Occasion::Consensus, call.env);
+        if rescue.is_some() {
             return self.review(call);
         }
         if members.len() == 1 {
             return Some(self.install_singleton(permit, call));
         }
-        self.shift_to_commit(CommitToken::new(self.next_ring(me), members, self.round.is_closed()), permit, call)
+        let token = CommitToken::new(self.next_ring(me), members, self.round.is_closed());
+        self.shift_to_commit(token, permit, call)
     }
 
     /// Returns the permit for a ring of these sorted members, or the time from which there will be one. Unlike
@@ -199,16 +241,21 @@ impl Membership {
     /// rejects those of its current members that are not in `members`, and tries again when the promises have expired.
     /// During a reprieve, only a merged ring gets a permit.
     pub(in crate::ring) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
-        if let Some(reprieve) = self.reprieve(call.env.me, call.env.now).filter(|_| self.admission.merge.is_none()) {
-            self.permit.set(reprieve.until);
-            return None;
+        if let Some(reprieve) = self.reprieve(call.env.me, call.env.now) {
+            if self.admission.merge.is_none() {
+                self.permit.set(reprieve.until);
+                return None;
+            }
         }
-        let permit = self.ask_permit(members, call.env);
-        if let Err(from) = permit {
-            self.permit.set(from);
-            self.reject_members(|node| !members.contains(&node), Cause::Omitted, call);
+
+        match self.ask_permit(members, call.env) {
+            Ok(permit) => Some(permit),
+            Err(permitted_from) => {
+                self.permit.set(permitted_from);
+                self.reject_members(|node| !members.contains(&node), Cause::Omitted, call);
+                None
+            }
         }
-        permit.ok()
     }
 }
 
@@ -216,6 +263,8 @@ impl Membership {
 fn encode(join: &Join, mark: Option<Mark>) -> Bytes {
     let mut frame = Vec::new();
     join.encode(Order::NATIVE, &mut frame);
-    mark.inspect(|mark| mark.encode(&mut frame));
+    if let Some(mark) = mark {
+        mark.encode(&mut frame);
+    }
     frame.into()
 }

@@ -65,15 +65,22 @@ impl Lists {
         if self.failed.contains(&from) {
             return News::None;
         }
+
         let has_more_nodes = self.add(&theirs.proc);
-        let has_more_marks = match theirs.failed.contains(&me) {
-            true => self.fail(&[from]),
-            false => members.contains(&from) && self.fail(&theirs.failed),
+        let has_more_marks = if theirs.failed.contains(&me) {
+            self.fail(&[from])
+        } else if members.contains(&from) {
+            self.fail(&theirs.failed)
+        } else {
+            false
         };
-        match has_more_nodes || has_more_marks {
-            true => News::Growth,
-            false if self.has_marks_of(theirs) => News::None,
-            false => News::Disagreement,
+
+        if has_more_nodes || has_more_marks {
+            News::Growth
+        } else if self.has_marks_of(theirs) {
+            News::None
+        } else {
+            News::Disagreement
         }
     }
 }
@@ -83,7 +90,8 @@ impl Lists {
 fn grow(list: &mut Vec<NodeId>, nodes: &[NodeId]) -> bool {
     let before = list.len();
     for node in nodes.iter().filter(|node| **node != NodeId(0)) {
-        if let (Err(at), true) = (list.binary_search(node), list.len() < NODES_MAX) {
+        let Err(at) = list.binary_search(node) else { continue };
+        if list.len() < NODES_MAX {
             list.insert(at, *node);
         }
     }

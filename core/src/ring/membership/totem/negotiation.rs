@@ -29,8 +29,10 @@ pub struct Agreement {
 impl Agreement {
     /// The frames that this node's sentinel process sends to the other members if the daemon exits or hangs.
     pub fn sentinel_orders(&self, from: NodeId, incarnation: Incarnation) -> SentinelOrders {
-        let frame =
-            |body| StatusFrame { from, to: NodeId(0), incarnation, ring: self.ring, body }.encode(Order::NATIVE).into();
+        let frame = |body| {
+            let frame = StatusFrame { from, to: NodeId(0), incarnation, ring: self.ring, body };
+            frame.encode(Order::NATIVE).into()
+        };
         let peers = self.members.iter().map(|(node, _)| *node).filter(|node| *node != from).collect();
         SentinelOrders { peers, ended: frame(Body::Ended), stalled: frame(Body::Stalled), tick: self.terms.ticks(1) }
     }
@@ -60,20 +62,30 @@ impl Negotiation {
     /// needs the ring to withhold quorum. It is `None` if the new ring includes all members of a ring in which this
     /// node is already quorate, so that no member's promises to other nodes matter.
     pub fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, owed: Option<Span>) {
-        (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
-        if token.memb_index == 0 {
+        self.offered = own;
+        self.reloaded = None;
+        self.renew.stop();
+        self.agreement = None;
+
+        let is_representative = token.memb_index == 0;
+        if is_representative {
             let incarnations = vec![Incarnation::default(); token.addrs.len()];
             token.lease = Some(LeaseOffer { incarnations, ..LeaseOffer::default() });
         }
+        let Some(own) = own else {
+            token.lease = None;
+            return;
+        };
+        let Some(offer) = &mut token.lease else { return };
+
         let ms = |span: Span| u32::try_from(span.as_millis()).unwrap_or(u32::MAX);
-        token.lease = token.lease.take().zip(own).map(|(mut offer, own)| {
-            offer.timeout_ms = offer.timeout_ms.max(ms(own.timeout));
-            offer.stall_limit_ms = offer.stall_limit_ms.max(ms(own.stall_limit));
-            offer.owed_ms = offer.owed_ms.max(owed.map_or(0, ms));
-            offer.extends_quorum |= owed.is_none();
-            offer.incarnations[token.memb_index as usize] = run;
-            offer
-        });
+        offer.timeout_ms = offer.timeout_ms.max(ms(own.timeout));
+        offer.stall_limit_ms = offer.stall_limit_ms.max(ms(own.stall_limit));
+        match owed {
+            Some(owed) => offer.owed_ms = offer.owed_ms.max(ms(owed)),
+            None => offer.extends_quorum = true,
+        }
+        offer.incarnations[token.memb_index as usize] = run;
     }
 
     /// Reads the result from the commit token's second rotation.
@@ -85,7 +97,10 @@ impl Negotiation {
             members: token.addrs.iter().copied().zip(offer.incarnations.iter().copied()).collect(),
         });
         self.terms = self.agreement.as_ref().map(|agreement| agreement.terms);
-        self.is_leased &= self.terms.is_some();
+        if self.terms.is_none() {
+            self.is_leased = false;
+        }
+
         // If this node reloaded after it had made its offer, but another member has offered the new terms already, no
         // further ring is needed.
         if self.reloaded.is_some() && self.terms == self.reloaded {
@@ -101,11 +116,17 @@ impl Negotiation {
     /// Schedules a new ring if the reloaded settings (`own`) would change the terms of the current one. A lower stall
     /// limit alone schedules none.
     pub fn reconfigure(&mut self, own: Option<Terms>, now: Instant) {
-        let exceeds = |own: Terms, terms: Terms| own.timeout > terms.timeout || own.stall_limit > terms.stall_limit;
         self.reloaded = own;
+
+        let exceeds = |own: Terms, terms: Terms| own.timeout > terms.timeout || own.stall_limit > terms.stall_limit;
         match (self.offered, own, self.terms) {
-            (None, Some(_), _) | (Some(_), None, Some(_)) => self.renew.set(now),
+            // The reload has switched fast membership on.
+            (None, Some(_), _) => self.renew.set(now),
+            // The reload has switched fast membership off, and the ring is leased.
+            (Some(_), None, Some(_)) => self.renew.set(now),
+            // This node needs a longer timeout than the ring has.
             (_, Some(own), Some(terms)) if exceeds(own, terms) => self.renew.set(now),
+            // This node's offer may have determined the ring's failure timeout, and the reload has lowered it.
             (Some(old), Some(own), Some(terms)) if old.timeout == terms.timeout && own.timeout < old.timeout => {
                 self.renew.set(now.after(RELOAD_SPREAD));
             }

@@ -22,7 +22,8 @@ pub struct Origin<'a> {
 
 impl Origin<'_> {
     fn needs_no_entry(&self, token: &CommitToken) -> bool {
-        token.compact && !self.members.iter().any(|node| *node != self.me && token.addrs.binary_search(node).is_ok())
+        let is_companion = |node: &NodeId| *node != self.me && token.addrs.binary_search(node).is_ok();
+        token.compact && !self.members.iter().any(is_companion)
     }
 
     /// Fills in this node's entry during the token's first rotation, and advances the index to the successor.
@@ -33,18 +34,27 @@ impl Origin<'_> {
             return;
         }
         token.entries[at] = self.entry;
-        let mut old = Vec::from_iter(token.entries[..=at].iter_mut().filter(|entry| entry.ring == self.entry.ring));
+        let signed = &mut token.entries[..=at];
+        let mut same_ring = Vec::from_iter(signed.iter_mut().filter(|entry| entry.ring == self.entry.ring));
+
         // Members whose aru is below the highest one need recovery, which a `received` of 0 signals.
-        let highest = old.iter().map(|entry| entry.aru).fold(self.entry.aru, Seq::later);
-        old.iter_mut().filter(|entry| entry.aru.is_before(highest)).for_each(|entry| entry.received = 0);
+        let highest = same_ring.iter().map(|entry| entry.aru).fold(self.entry.aru, Seq::later);
+        for entry in &mut same_ring {
+            if entry.aru.is_before(highest) {
+                entry.received = 0;
+            }
+        }
+
         if token.compact {
-            let summary = old.iter().fold(self.entry, |all, entry| CommitEntry {
-                aru: all.aru.earlier(entry.aru),
-                high_delivered: all.high_delivered.later(entry.high_delivered),
-                received: all.received.min(entry.received),
-                ..all
-            });
-            old.into_iter().for_each(|entry| *entry = summary);
+            let mut summary = self.entry;
+            for entry in &same_ring {
+                summary.aru = summary.aru.earlier(entry.aru);
+                summary.high_delivered = summary.high_delivered.later(entry.high_delivered);
+                summary.received = summary.received.min(entry.received);
+            }
+            for entry in same_ring {
+                *entry = summary;
+            }
         }
     }
 
@@ -58,10 +68,16 @@ impl Origin<'_> {
     /// The members that come from the same old ring as this node, and their entries. A member that has restarted, or
     /// was on another ring meanwhile, reports a different ring id.
     pub fn transitional(&self, token: &CommitToken) -> (Vec<NodeId>, Vec<CommitEntry>) {
-        let is_empty = self.needs_no_entry(token);
-        let entries = token.addrs.iter().zip(&token.entries);
-        let entries =
-            entries.map(|(node, entry)| (*node, if is_empty && *node == self.me { self.entry } else { *entry }));
-        entries.filter(|(node, entry)| entry.ring == self.entry.ring && self.members.contains(node)).unzip()
+        let is_own_entry_empty = self.needs_no_entry(token);
+        let mut nodes = Vec::new();
+        let mut entries = Vec::new();
+        for (&node, &entry) in token.addrs.iter().zip(&token.entries) {
+            let entry = if node == self.me && is_own_entry_empty { self.entry } else { entry };
+            if entry.ring == self.entry.ring && self.members.contains(&node) {
+                nodes.push(node);
+                entries.push(entry);
+            }
+        }
+        (nodes, entries)
     }
 }

@@ -67,16 +67,18 @@ impl Round {
         *self = Round { jitter: self.jitter, ..Round::default() };
     }
 
-    /// Whether the sender of these `lists`, which had agreed with this node's, has installed a ring since. Until then
-    /// the lists of a classic gather only grow.
+    /// Whether the sender of these `lists` has installed a ring since it agreed with this node's lists. The lists of a
+    /// classic gather only grow until a ring is installed, so a missing failure mark shows that.
     pub fn has_ended_at(&self, lists: &Lists) -> bool {
         self.is_classic && !lists.has_marks_of(&self.own)
     }
 
     /// Switches to the classic gather. Returns its lists, which start out with the `members` and this node.
     pub fn open(&mut self, members: &[NodeId], me: NodeId) -> &mut Lists {
-        if !std::mem::replace(&mut self.is_classic, true) {
-            self.own = Lists::new(&[&[me], members].concat(), &[]);
+        if !self.is_classic {
+            self.is_classic = true;
+            let nodes = [&[me], members].concat();
+            self.own = Lists::new(&nodes, &[]);
         }
         &mut self.own
     }
@@ -84,19 +86,24 @@ impl Round {
     /// Starts or restarts the gather. Earlier joins of other nodes no longer count as agreement: a node whose lists
     /// have changed would drop the commit token, which costs a token timeout.
     pub fn begin(&mut self, env: &Env) {
-        (self.began, self.awaits_commit, self.permitted) = (env.now, false, None);
+        self.began = env.now;
+        self.awaits_commit = false;
+        self.permitted = None;
         self.others.clear();
+
         if !self.join.is_running() {
             self.join.set(env.now + env.config.join.max(env.config.send_join));
         }
-        match self.is_classic {
-            true => self.consensus.set(env.now + env.config.consensus),
-            false => self.sent = None,
+        if self.is_classic {
+            self.consensus.set(env.now + env.config.consensus);
+        } else {
+            self.sent = None;
         }
     }
 
     pub fn stop(&mut self) {
-        (self.join, self.consensus) = Default::default();
+        self.join.stop();
+        self.consensus.stop();
     }
 
     /// Whether a join goes to all nodes, because the gather is classic or has lasted for `gather_timeout`.
@@ -104,12 +111,21 @@ impl Round {
         self.is_classic || env.now.since(self.began) >= env.gather_timeout()
     }
 
-    /// Sets the proposal of a closed gather. Returns whether this node's promises have yet to permit it.
-    pub fn propose(&mut self, members: &[NodeId]) -> bool {
-        if !self.is_classic && !self.own.proposed().eq(members.iter().copied()) {
-            (self.own, self.permitted) = (Lists::new(members, &[]), None);
+    /// Sets the proposal of a closed gather. A classic gather ignores this.
+    pub fn propose(&mut self, members: &[NodeId]) {
+        if self.is_classic {
+            return;
         }
-        !self.is_classic && self.permitted.is_none()
+        let is_unchanged = self.own.proposed().eq(members.iter().copied());
+        if !is_unchanged {
+            self.own = Lists::new(members, &[]);
+            self.permitted = None;
+        }
+    }
+
+    /// Whether this is a closed gather whose proposal this node's promises have yet to permit.
+    pub fn needs_permit(&self) -> bool {
+        self.is_closed() && self.permitted.is_none()
     }
 
     /// Records that this node's promises permit the proposal.
@@ -149,22 +165,39 @@ impl Round {
         self.own.proposed().filter(move |node| *node != me && self.others.get(node) != Some(&self.own))
     }
 
-    /// The time between repetitions of a join, and the minimum time between two different joins. Without that minimum,
-    /// each peer's first join would trigger a broadcast, and a large ring would not form.
-    fn intervals(&self, env: &Env) -> (Span, Span) {
-        let (nodes, config) = (self.own.proposed().count() as u64, &env.config);
-        let all_to_all = if self.is_closed() { Span::ZERO } else { env.join_round() };
-        let repeat = all_to_all.max(config.join * (nodes / NODES_PER_INTERVAL));
-        let repeat = repeat.min(config.consensus / JOINS_MIN).max(config.join);
-        (repeat, (JOIN_COST * nodes * (nodes / 2).max(1)).max(all_to_all).min(repeat / 4))
+    /// The time between repetitions of a join.
+    fn repeat_interval(&self, env: &Env) -> Span {
+        let nodes = self.own.proposed().count() as u64;
+        let wanted = self.all_to_all_time(env).max(env.config.join * (nodes / NODES_PER_INTERVAL));
+        let longest = env.config.consensus / JOINS_MIN;
+        wanted.min(longest).max(env.config.join)
     }
 
-    /// This node's join has changed. Returns whether to send it at once; otherwise the join timer sends it later. A
-    /// proposal of this node alone is always sent at once: that ring forms immediately, and this last join tells the
-    /// other nodes to stop waiting for this node.
-    pub fn is_change_due(&mut self, env: &Env) -> bool {
-        let earliest = self.sent.map_or(env.now, |sent| sent + self.intervals(env).1);
-        let due = earliest.max(env.now + self.jitter.below(env.config.send_join));
+    /// The minimum time between two different joins. Without that minimum, each peer's first join would trigger a
+    /// broadcast, and a large ring would not form.
+    fn change_interval(&self, env: &Env) -> Span {
+        let nodes = self.own.proposed().count() as u64;
+        let sending_time = JOIN_COST * nodes * (nodes / 2).max(1);
+        let wanted = sending_time.max(self.all_to_all_time(env));
+        wanted.min(self.repeat_interval(env) / 4)
+    }
+
+    /// The time allowed for every node to send a join to every other, which a closed gather does not need.
+    fn all_to_all_time(&self, env: &Env) -> Span {
+        if self.is_closed() {
+            Span::ZERO
+        } else {
+            env.join_round()
+        }
+    }
+
+    /// Schedules this node's join after it has changed. Returns whether to send it at once; otherwise the join timer
+    /// sends it later. A proposal of this node alone is always sent at once: that ring forms immediately, and this last
+    /// join tells the other nodes to stop waiting for this node.
+    pub fn schedule_change(&mut self, env: &Env) -> bool {
+        let earliest = self.sent.map_or(env.now, |sent| sent + self.change_interval(env));
+        let jitter = self.jitter.below(env.config.send_join);
+        let due = earliest.max(env.now + jitter);
         self.join.hasten(due);
         due <= env.now || self.proposed() == [env.me]
     }
@@ -174,11 +207,14 @@ impl Round {
     /// fill the queue of a slow path.
     pub fn take_join(&mut self, round_trip: Span, env: &Env) -> Option<Lists> {
         let least = if self.is_classic { Span::ZERO } else { round_trip / 2 };
-        self.join.set(env.now + self.intervals(env).0.max(least));
-        (self.is_classic || self.permitted.is_some()).then(|| {
-            self.sent = Some(env.now);
-            self.own.clone()
-        })
+        let interval = self.repeat_interval(env).max(least);
+        self.join.set(env.now + interval);
+
+        if self.needs_permit() {
+            return None;
+        }
+        self.sent = Some(env.now);
+        Some(self.own.clone())
     }
 
     pub fn next_timer(&self) -> Timer {
