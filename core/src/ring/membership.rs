@@ -119,11 +119,12 @@ pub struct Membership {
 
 impl Membership {
     pub fn new(config: &NodeConfig) -> Membership {
+        let last_seq = if number::may_be_stored(config.last_ring_seq) { config.last_ring_seq } else { 0 };
         // As in corosync, a start consumes one ring sequence number.
-        let seq = Some(config.last_ring_seq).filter(|seq| number::may_be_stored(*seq)).unwrap_or(0) + 1;
-        let (ring, seed) = (RingId { rep: config.node, seq }, config.seed ^ u64::from(config.node.0));
+        let seq = last_seq + 1;
+        let seed = config.seed ^ u64::from(config.node.0);
         Membership {
-            ring,
+            ring: RingId { rep: config.node, seq },
             ring_seq_max: seq,
             round: Round::new(seed),
             negotiation: Negotiation::alone(config.ring_timers().failure.map(Into::into)),
@@ -168,9 +169,8 @@ impl Membership {
     /// Whether the regular token of `ring` circulates through this node.
     pub fn expects_token(&self, ring: RingId) -> bool {
         let view = self.view();
-        ring == self.ring
-            && view.members.len() > 1
-            && (view.operational || matches!(self.state, State::Recovery { .. }))
+        let has_token = view.operational || matches!(self.state, State::Recovery { .. });
+        ring == self.ring && view.members.len() > 1 && has_token
     }
 
     /// Whether multicasts of `ring` are stored. Gather still stores frames of the old ring, because that can only
@@ -180,7 +180,10 @@ impl Membership {
         match self.state {
             State::Recovery { .. } => ring == self.ring,
             State::Synchronizing | State::Settled | State::Gather => {
-                !self.members.is_empty() && (ring == self.installed || !env.rules.on(Mutation::RingCheck))
+                if self.members.is_empty() {
+                    return false;
+                }
+                ring == self.installed || !env.rules.on(Mutation::RingCheck)
             }
             _ => false,
         }
@@ -208,15 +211,20 @@ impl Membership {
     }
 
     pub fn start(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        (self.state == State::Idle).then(|| {
-            self.monitor.leases.inherit(std::mem::take(&mut self.inherited), call.env.now);
-            self.enter_gather(call)
-        })
+        if self.state != State::Idle {
+            return None;
+        }
+        let inherited = std::mem::take(&mut self.inherited);
+        self.monitor.leases.inherit(inherited, call.env.now);
+        Some(self.enter_gather(call))
     }
 
     /// Ends an operational ring and starts to form a new one.
     pub fn re_form(&mut self, call: &mut Call<'_>) -> Option<Transition> {
-        self.is_operational().then(|| self.enter_gather(call))
+        if !self.is_operational() {
+            return None;
+        }
+        Some(self.enter_gather(call))
     }
 
     /// Sends the leave message, which is a join that lists its sender as failed, and stops permanently.
@@ -248,6 +256,7 @@ impl Membership {
         if is_reported && env.rules.on(Mutation::PromiseWait) {
             self.monitor.leases.assert_may_be_quorate(env.now);
         }
+
         self.admission.discovery.on_rule(&rule, env);
         self.rule = rule;
         self.follow_votes(env.now);
@@ -275,18 +284,23 @@ impl Membership {
         self.monitor.leases.take_withholding_due()
     }
 
-    /// Such an announcement was delivered. `ring` has the low bits of its ring's sequence number.
+    /// Handles the delivery of the announcement that `take_withholding_due` has asked a member for. `ring` has the low
+    /// bits of the sequence number of the ring for which it was sent.
     pub fn end_withholding(&mut self, ring: u32) {
-        if self.installed.seq as u32 == ring {
-            self.monitor.leases.end_withholding(self.state.is_operational().then_some(&self.members));
+        if self.installed.seq as u32 != ring {
+            return;
         }
+        let members = if self.is_operational() { Some(self.members.as_slice()) } else { None };
+        self.monitor.leases.end_withholding(members);
     }
 
     /// The ring's path limits its packet rate, so status requests must leave room for the token and the data.
     #[cold]
     pub fn slow_down(&mut self, now: Instant) {
         let Some(terms) = self.monitor.leases.terms else { return };
-        self.monitor.leases.active().for_each(|(node, _)| self.peers.entry(node).contact.slow_down(terms, now));
+        for (node, _) in self.monitor.leases.active() {
+            self.peers.entry(node).contact.slow_down(terms, now);
+        }
     }
 
     /// Records what the service synchronization is waiting for.
@@ -310,17 +324,21 @@ impl Membership {
         if self.negotiation.agreement.is_some() {
             self.watch(env);
         }
+
+        // Both values describe the previous visit, so they are read before this one is recorded.
+        let previous_visit = self.monitor.leases.visit();
+        let is_quiet = self.monitor.leases.seq() == Some(token.seq);
+
         // A visit is productive in two cases. Either this node has all frames and no safe message is stuck, or it can
         // deliver more frames than at the previous visit, including those that have waited during a stall.
-        let previous = self.monitor.leases.visit();
-        let is_quiet = self.monitor.leases.seq() == Some(token.seq);
         let is_productive = self.monitor.leases.on_visit(token, reach, env);
         if is_productive && !progress {
-            self.monitor.stalls.on_local_progress(env.now.since(previous));
+            self.monitor.stalls.on_local_progress(env.now.since(previous_visit));
         }
         self.monitor.leases.record(env.now, outputs);
-        let progress = progress && is_productive;
-        self.monitor.on_visit(terms, progress && self.state == State::Settled, is_quiet, sent, env.now);
+
+        let is_delivering = progress && is_productive && self.state == State::Settled;
+        self.monitor.on_visit(terms, is_delivering, is_quiet, sent, env.now);
     }
 
     pub fn on_suspicion(&mut self, suspicion: Suspicion, call: &mut Call<'_>) -> Option<Transition> {
@@ -343,6 +361,7 @@ impl Membership {
             // This node need not act, because the member that fails to receive will leave the ring by itself.
             Suspicion::Stalled(_) => return None,
         };
+
         match self.state {
             State::Synchronizing | State::Settled if self.members.len() > 1 => {
                 self.counters.token_lost += 1;
@@ -357,15 +376,18 @@ impl Membership {
     }
 
     fn on_demand(&mut self, demand: Demand, call: &mut Call<'_>) -> Option<Transition> {
-        let gathering = self.state == State::Gather;
         let ends_ring = self.is_operational() && matches!(demand, Demand::Gather | Demand::Resign);
-        self.counters.token_lost += u64::from(ends_ring && self.monitor.leases.has_failed(&self.members));
+        if ends_ring && self.monitor.leases.has_failed(&self.members) {
+            self.counters.token_lost += 1;
+        }
+
+        let is_gathering = self.state == State::Gather;
         match demand {
-            Demand::Gather | Demand::Review if gathering => self.review(call),
+            Demand::Gather | Demand::Review if is_gathering => self.review(call),
             Demand::Review => None,
             Demand::Gather => Some(self.enter_gather(call)),
             Demand::Refuse => {
-                let refused = Vec::from_iter(self.round.awaited(call.env.me).filter(|_| self.is_closed()));
+                let refused = if self.is_closed() { self.round.awaited(call.env.me).collect() } else { Vec::new() };
                 let demand = self.reject_members(|node| refused.contains(&node), Cause::Omitted, call)?;
                 self.on_demand(demand, call)
             }
@@ -375,83 +397,123 @@ impl Membership {
 
     #[inline]
     pub fn next_timer(&self) -> Timer {
+        if !self.is_started() {
+            return Timer::default();
+        }
         let leases = self.monitor.pacer.next_timer().min(self.monitor.leases.next_timer()).min(self.permit);
-        let others =
-            self.merge_detect.min(self.round.next_timer()).min(self.admission.timer).min(self.negotiation.renew);
-        Some(leases.min(others)).filter(|_| self.is_started()).unwrap_or_default()
+        let totem = self.merge_detect.min(self.round.next_timer()).min(self.negotiation.renew);
+        leases.min(totem).min(self.admission.timer)
     }
 
     /// Handles one timer that expires at `due`.
     pub fn on_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Transition> {
         let env = call.env;
-        if self.merge_detect.expire(due) && env.has_peers {
+        let is_merge_detect_due = self.merge_detect.expire(due);
+        if is_merge_detect_due && env.has_peers {
             if env.now >= self.backs_off_until {
                 self.send_merge_detect(call);
             }
             self.look_for_peers(env);
-            None
-        } else if self.round.expire_join(due) {
+            return None;
+        }
+
+        if self.round.expire_join(due) {
             self.propose(call);
             self.send_join(call);
-            self.check_consensus(call)
-        } else if let Some(timeout) = self.round.expire_consensus(due, env) {
+            return self.check_consensus(call);
+        }
+
+        if let Some(timeout) = self.round.expire_consensus(due, env) {
             self.counters.disagreed += 1;
-            match timeout {
+            return match timeout {
                 ConsensusTimeout::Restart => Some(self.enter_gather(call)),
                 ConsensusTimeout::AwaitCommit => None,
-            }
-        } else {
-            let demand = self.on_lease_timer(due, call)?;
-            self.on_demand(demand, call)
+            };
         }
+
+        let demand = self.on_lease_timer(due, call)?;
+        self.on_demand(demand, call)
     }
 
+    /// Handles the first of fast membership's timers that expires at `due`. Any others stay due for the next call.
     fn on_lease_timer(&mut self, due: Instant, call: &mut Call<'_>) -> Option<Demand> {
         self.notice_pause(call.env);
+
         if self.monitor.pacer.expire(due) {
-            self.check_members(call)
-        } else if self.permit.expire(due) {
-            self.rescue(Occasion::WaitEnded, call.env).or(Some(Demand::Review))
-        } else if self.admission.timer.expire(due) {
-            self.check_foreign(call)
-        } else if self.monitor.leases.expire(due) || !self.negotiation.renew.expire(due) {
-            None
-        } else if !self.is_operational() {
-            self.negotiation.renew.set(call.env.now.after(PERIOD));
-            None
-        } else {
-            self.disruptions.plan();
-            Some(Demand::Gather)
+            return self.check_members(call);
         }
+        if self.permit.expire(due) {
+            let rescue = self.rescue(Occasion::WaitEnded, call.env);
+            return Some(rescue.unwrap_or(Demand::Review));
+        }
+        if self.admission.timer.expire(due) {
+            return self.check_foreign(call);
+        }
+        if self.monitor.leases.expire(due) {
+            // The caller learns of this expiry from `take_withholding_due`.
+            return None;
+        }
+        if self.negotiation.renew.expire(due) {
+            return self.renew_terms(call.env.now);
+        }
+        None
+    }
+
+    /// Requests a new ring to apply changed settings. During a membership change, this is tried again later.
+    fn renew_terms(&mut self, now: Instant) -> Option<Demand> {
+        if !self.is_operational() {
+            self.negotiation.renew.set(now.after(PERIOD));
+            return None;
+        }
+        self.disruptions.plan();
+        Some(Demand::Gather)
     }
 
     fn notice_pause(&mut self, env: &Env) {
         let now = env.now;
         self.monitor.notice_pause(&self.peers, &self.rule, env);
+
         // A pause of this node must not count as a gap in its contact with candidates. Otherwise a member that pauses
         // often would keep every candidate out.
-        if let Some(pause) = self.admission.timer.deadline().map(|due| now.since(due)).filter(|it| *it > PERIOD / 4) {
+        let Some(due) = self.admission.timer.deadline() else { return };
+        let pause = now.since(due);
+        if pause > PERIOD / 4 {
             self.admission.timer.set(now);
-            self.peers.iter_mut().for_each(|(_, peer)| peer.candidacy.excuse(pause, now));
+            for (_, peer) in self.peers.iter_mut() {
+                peer.candidacy.excuse(pause, now);
+            }
         }
     }
 
     /// Asserts the invariants. The simulator, the tests and the fuzzers call this, but the daemon does not.
     pub fn check(&self, env: &Env) {
         let me = env.me;
-        assert!(self.members.is_sorted() && self.installed.seq <= self.ring.seq && self.ring.seq <= self.ring_seq_max);
+        assert!(self.members.is_sorted());
+        assert!(self.installed.seq <= self.ring.seq);
+        assert!(self.ring.seq <= self.ring_seq_max);
+
         self.round.check(&self.state, me);
         if self.is_started() {
             self.admission.check(&self.state, &self.members, me);
             self.monitor.assert_invariants(&self.state, &self.members, me);
             self.check_proposal(me);
         }
-        assert!(self.is_operational() || !self.merge_detect.is_running());
+        if !self.is_operational() {
+            assert!(!self.merge_detect.is_running());
+        }
+
         match &self.state {
-            State::Synchronizing | State::Settled => assert!(self.members.contains(&me) && self.ring == self.installed),
-            State::Commit(members) => assert!(members.contains(&me) && members.is_sorted()),
+            State::Synchronizing | State::Settled => {
+                assert!(self.members.contains(&me));
+                assert_eq!(self.ring, self.installed);
+            }
+            State::Commit(members) => {
+                assert!(members.contains(&me));
+                assert!(members.is_sorted());
+            }
             State::Recovery { members, transitional, .. } => {
-                assert!(members.contains(&me) && members.is_sorted());
+                assert!(members.contains(&me));
+                assert!(members.is_sorted());
                 assert!(transitional.iter().all(|node| members.contains(node)));
             }
             State::Idle | State::Gather | State::Left => {}

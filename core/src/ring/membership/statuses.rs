@@ -45,9 +45,11 @@ impl Membership {
             return None;
         };
         let Env { me, now, .. } = *call.env;
-        if from == me || from == NodeId(0) || call.env.config.failure.is_none() && self.monitor.leases.terms.is_none() {
+        let uses_fast_membership = call.env.config.failure.is_some() || self.monitor.leases.terms.is_some();
+        if from == me || from == NodeId(0) || !uses_fast_membership {
             return None;
         }
+
         self.notice_pause(call.env);
         self.monitor.leases.update();
         let demand = match body {
@@ -59,7 +61,9 @@ impl Membership {
             Body::Status(status) if to == me => self.on_report(from, incarnation, ring, status, call),
             _ => None,
         };
-        let demand = self.handle_rejections(call).or(demand)?;
+
+        let after_rejections = self.handle_rejections(call);
+        let demand = after_rejections.or(demand)?;
         self.on_demand(demand, call)
     }
 
@@ -73,10 +77,20 @@ impl Membership {
         cause: Cause,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
-        if self.monitor.leases.release(node, run, ring_seq) {
+        let must_reject = self.monitor.leases.release(node, run, ring_seq);
+        if must_reject {
             self.monitor.reject(node, cause, call.env.now, call.outputs);
         }
-        self.permit.is_running().then_some(Demand::Review)
+        self.review_if_forbidden()
+    }
+
+    /// Requests a review if the proposed ring waits for its permit, because the reason for that wait may have ended.
+    fn review_if_forbidden(&self) -> Option<Demand> {
+        if self.permit.is_running() {
+            Some(Demand::Review)
+        } else {
+            None
+        }
     }
 
     /// Handles a daemon's status that is addressed to this node, and replies if the sender asks for that.
@@ -88,62 +102,104 @@ impl Membership {
         status: Status,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
-        let (&Env { me, now, .. }, has) = (call.env, |flag: u16| status.flags & flag != 0);
-        let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
-        // A node that has moved on to a ring without this one no longer needs this node's promise, even if the frame is
-        // not fresh.
-        let moved_on = is_foreign && !status.members.contains(&me) && self.has_left_old_quorum(from, ring, &status);
-        let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
+        let now = call.env.now;
+        let stamp = status.stamp;
+        let replies = status.replies.min(HANDSHAKE);
+        let is_padded = status.flags & flag::PADDED != 0;
+        // A sender lists its members only if it does not count this node as one of them.
+        let is_foreign = !status.members.is_empty();
+
+        let mut demand = None;
         if is_foreign {
-            // Until a ring has settled, the flag describes the ring before it.
-            let is_quorate = has(flag::SETTLED) && has(flag::QUORATE);
-            let (members, awaits_device) = (status.members.clone(), has(flag::DEVICE));
-            self.monitor.leases.on_later_ring(from, LaterRing { id: ring, members, is_quorate, awaits_device });
+            demand = self.on_other_ring(from, run, ring, &status, call);
         }
+
         let terms = self.exchange_terms(call.env);
-        // A node stops padding when the new ring's first token arrives there, which can be a rotation earlier than here.
-        let is_recovering = matches!(&self.state, State::Recovery { members, .. } if members.contains(&from));
-        let (is_member, peer) = (self.watches(from), self.peers.entry(from));
+        let is_member = self.watches(from);
+        let peer = self.peers.entry(from);
         peer.candidacy.on_sign(now);
-        peer.needs_full_size |= has(flag::FULL_SIZE) && !is_member;
-        let (needs_padding, before) = (peer.needs_full_size && !is_member && !is_recovering, peer.contact);
-        let receipt = match needs_padding && !has(flag::PADDED) {
-            true => Receipt::Unproven,
-            false => self.exchange.receive(&mut peer.contact, run, &status, terms, now),
-        };
-        if needs_padding && has(flag::PADDED) && receipt == Receipt::Unproven {
-            // The reply below echoes nothing, so only this node's next request can establish contact.
-            peer.awaits_news = true;
+        if status.flags & flag::FULL_SIZE != 0 && !is_member {
+            peer.needs_full_size = true;
         }
+
+        // A node stops padding when the new ring's first token arrives there, which can be a rotation earlier than
+        // here.
+        let is_recovering = matches!(&self.state, State::Recovery { members, .. } if members.contains(&from));
+        let needs_padding = peer.needs_full_size && !is_member && !is_recovering;
+        let before = peer.contact;
+        let receipt = if needs_padding && !is_padded {
+            Receipt::Unproven
+        } else {
+            self.exchange.receive(&mut peer.contact, run, &status, terms, now)
+        };
+
         match receipt {
             Receipt::Duplicate => return demand,
-            // Keep polling the sender. A merge detect would normally cause that, but none arrives if the path drops
-            // multicasts.
-            Receipt::Unproven if needs_padding && call.env.data_path == DataPath::Multicast => {
-                self.poll(from, INTEREST, now)
+            Receipt::Unproven => {
+                if needs_padding && is_padded {
+                    // The reply below echoes nothing, so only this node's next request can establish contact.
+                    peer.awaits_news = true;
+                }
+                if needs_padding && call.env.data_path == DataPath::Multicast {
+                    // Keep polling the sender. A merge detect would normally cause that, but none arrives if the path
+                    // drops multicasts.
+                    self.poll(from, INTEREST, now);
+                }
             }
-            Receipt::Unproven => {}
             Receipt::Fresh(sent) if is_member => {
                 demand = self.on_member_status(from, run, ring, status, sent, call).or(demand);
             }
             Receipt::Fresh(sent) => {
-                // A member with a longer round trip could not keep its lease.
-                let timely = terms.filter(|terms| now.since(sent) <= terms.timeout / 2 && sent > before.answered);
-                if let Some(terms) = timely {
-                    let is_reply = peer.contact.replied > before.replied;
-                    peer.candidacy.on_answer(is_reply, &peer.contact, terms, now);
+                let mut proof = Proof { sent, is_answer: false };
+                if let Some(terms) = terms {
+                    // A member with a longer round trip could not keep its lease.
+                    let is_timely = now.since(sent) <= terms.timeout / 2;
+                    if is_timely && sent > before.answered {
+                        let is_reply = peer.contact.replied > before.replied;
+                        peer.candidacy.on_answer(is_reply, &peer.contact, terms, now);
+                        proof.is_answer = true;
+                    }
                 }
-                let proof = Proof { sent, is_answer: timely.is_some() };
-                demand = self.on_foreign_status(from, run, ring, status, proof, call).or(demand)
+                demand = self.on_foreign_status(from, run, ring, status, proof, call).or(demand);
             }
         }
+
         if replies > 0 {
             // If the path may drop large frames, echo nothing to a node that still counts this one as a member, or
             // whose status was unpadded or not fresh. The reply is then unpadded: it shows that this node is running,
             // but cannot pass for proof that large frames arrive.
-            let echo = if needs_padding && (!is_foreign || receipt == Receipt::Unproven) { 0 } else { stamp };
+            let has_tested_path = is_foreign && receipt != Receipt::Unproven;
+            let echo = if needs_padding && !has_tested_path { 0 } else { stamp };
             self.send_status(from, replies - 1, Some(echo), call);
         }
+        demand
+    }
+
+    /// Records the `ring` of a node whose status lists its members. That status need not be fresh.
+    fn on_other_ring(
+        &mut self,
+        from: NodeId,
+        run: Incarnation,
+        ring: RingId,
+        status: &Status,
+        call: &mut Call<'_>,
+    ) -> Option<Demand> {
+        // A node that has moved on to a ring without this one no longer needs this node's promise.
+        let mut demand = None;
+        let has_moved_on = !status.members.contains(&call.env.me) && self.has_left_old_quorum(from, ring, status);
+        if has_moved_on {
+            demand = self.release(from, run, ring.seq, Cause::MovedOn, call);
+        }
+
+        let has = |flag: u16| status.flags & flag != 0;
+        let later_ring = LaterRing {
+            id: ring,
+            members: status.members.clone(),
+            // Until a ring has settled, `flag::QUORATE` describes the ring before it.
+            is_quorate: has(flag::SETTLED) && has(flag::QUORATE),
+            awaits_device: has(flag::DEVICE),
+        };
+        self.monitor.leases.on_later_ring(from, later_ring);
         demand
     }
 
@@ -152,9 +208,11 @@ impl Membership {
         if status.flags & flag::SETTLED != 0 {
             return true;
         }
-        if status.flags & flag::DEVICE == 0 && !self.monitor.leases.awaits_device_on(ring) {
+        let awaits_device = status.flags & flag::DEVICE != 0 || self.monitor.leases.awaits_device_on(ring);
+        if !awaits_device {
             return false;
         }
+
         // The sender's ring only waits for its device, whose arbiter may in turn wait for this node's next ring.
         if self.rule.could_be_quorate(&status.members) {
             // A single node that the device could make quorate never steps down, and so relies on no promise.
@@ -164,6 +222,7 @@ impl Membership {
         }
     }
 
+    /// Handles a fresh status of a member, which echoes a timestamp that this node has `sent` at that time.
     fn on_member_status(
         &mut self,
         from: NodeId,
@@ -173,42 +232,61 @@ impl Membership {
         sent: Instant,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
+        let Env { me, now, .. } = *call.env;
         let is_closed = self.is_closed();
-        let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
+        let leases = &mut self.monitor.leases;
+
         // A member that is on a later ring without this node has rejected it, even if that ring has not settled yet.
         if ring.seq > self.ring.seq && !status.members.is_empty() {
             status.rejected = vec![me];
         }
         // The status applies to the watched ring if it names that ring, or answers a frame sent after that ring's first
         // token arrived here: every member had committed to the ring by then.
-        let applies = ring == leases.ring || sent >= leases.since;
+        let names_watched_ring = ring == leases.ring;
+        let applies = names_watched_ring || sent >= leases.since;
+
         let member = leases.get_mut(from)?;
         if member.incarnation != run {
-            let (old, is_successor) = (member.incarnation, sent >= member.since);
-            return is_successor.then(|| self.release(from, old, u64::MAX, Cause::Ended, call)).flatten();
+            let is_successor = sent >= member.since;
+            if !is_successor {
+                return None;
+            }
+            let ended_run = member.incarnation;
+            return self.release(from, ended_run, u64::MAX, Cause::Ended, call);
         }
-        let (is_active, is_news) = (member.rejected.is_none(), applies && status.rejected != member.rejects);
+
+        let is_active = member.rejected.is_none();
+        let is_news = applies && status.rejected != member.rejects;
         if is_news {
-            member.rejects_since = if member.rejects.is_empty() { now } else { member.rejects_since };
+            if member.rejects.is_empty() {
+                member.rejects_since = now;
+            }
             member.rejects.clone_from(&status.rejected);
         }
         member.flags = status.flags;
         leases.on_answer(from, sent, Span::from_millis(status.promise_ms.into()));
-        if applies && status.rejected.contains(&me) {
+
+        let rejects_this_node = applies && status.rejected.contains(&me);
+        if rejects_this_node {
             // `Scene::is_closed` explains why a classic gather does not answer a rejection with another one.
             if is_closed && (is_news || is_active) {
                 self.monitor.reject(from, Cause::RejectsThisNode, now, call.outputs);
             }
-        } else if ring == leases.ring && is_active {
+        } else if names_watched_ring && is_active {
             for node in status.released.into_iter().filter(|node| *node != from) {
                 self.monitor.reject(node, Cause::Reported(from), now, call.outputs);
             }
         }
-        self.on_hearsay(Vec::from_iter(status.hears.into_iter().filter(|node| !self.shares_ring(*node))), now);
-        let contact = self.peers[from].contact;
-        self.monitor.leases.renew_promise(from, sent, contact.allowance().max(contact.delay()), now);
-        let demand = is_news.then(|| self.check_members(call)).flatten();
-        demand.or(self.permit.is_running().then_some(Demand::Review))
+
+        let foreign_nodes = Vec::from_iter(status.hears.into_iter().filter(|node| !self.shares_ring(*node)));
+        self.on_hearsay(foreign_nodes, now);
+
+        let contact = &self.peers[from].contact;
+        let allowance = contact.allowance().max(contact.delay());
+        self.monitor.leases.renew_promise(from, sent, allowance, now);
+
+        let demand = if is_news { self.check_members(call) } else { None };
+        demand.or(self.review_if_forbidden())
     }
 
     /// Rejects the `selected` members.
@@ -218,8 +296,11 @@ impl Membership {
         cause: Cause,
         call: &mut Call<'_>,
     ) -> Option<Demand> {
-        for node in self.monitor.leases.nodes(|_| true).into_iter().filter(|node| selected(*node)) {
-            self.monitor.reject(node, cause, call.env.now, call.outputs);
+        let nodes = Vec::from_iter(self.monitor.leases.all().map(|(node, _)| node));
+        for node in nodes {
+            if selected(node) {
+                self.monitor.reject(node, cause, call.env.now, call.outputs);
+            }
         }
         self.handle_rejections(call)
     }
@@ -302,78 +383,131 @@ impl Membership {
     /// Asks a node for its status. Every request to a member is evidence for the monitor, whatever its purpose, because
     /// all requests share the spacing of the path.
     pub(super) fn request_status(&mut self, to: NodeId, call: &mut Call<'_>) {
+        let now = call.env.now;
         let terms = self.exchange_terms(call.env);
-        let is_current = self.peers[to].contact.is_current(terms, call.env.now);
+        let is_current = self.peers[to].contact.is_current(terms, now);
+
         let peer = self.peers.entry(to);
-        peer.contact.on_request(terms, call.env.now);
+        peer.contact.on_request(terms, now);
         peer.candidacy.on_request();
         if let Some(member) = self.monitor.leases.get_mut(to) {
-            member.responses.on_request(call.env.now);
+            member.responses.on_request(now);
         }
-        self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
+
+        let replies = if is_current { 1 } else { HANDSHAKE };
+        self.send_status(to, replies, None, call);
     }
 
     /// Sends a status that asks for `replies` further frames. If it is a reply, `echo` is the timestamp of the request.
     pub(super) fn send_status(&mut self, to: NodeId, replies: u8, echo: Option<u64>, call: &mut Call<'_>) {
-        let (env, now, contact, leases) = (call.env, call.env.now, self.peers[to].contact, &self.monitor.leases);
-        let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
-        let full_size = !is_member && self.peers[to].needs_full_size;
-        let host = if is_member { None } else { self.peers.host(self.rank(), now) };
-        let may_admit = self.is_operational() && host.is_none() && self.discovery_left(now) == Span::ZERO;
-        let is_ready = may_admit && self.peers.has_passed(to, now);
-        let lists_contacts = is_member || self.peers[to].candidacy.rank(now) > Some(self.rank());
-        let flags = [
-            (flag::SETTLED, self.state == State::Settled),
-            (flag::READY, is_ready || self.admission.is_merging(to)),
-            (flag::ACCEPTED, host == Some(to) && self.is_accepted_by(to, env)),
-            (flag::FULL_SIZE, full_size),
-            (flag::PADDED, full_size && (echo != 0 || replies == HANDSHAKE)),
-        ];
-        let flags = flags.iter().filter(|(_, set)| *set).fold(self.rank_flags(), |all, (flag, _)| all | flag);
-        let promise = if echo == contact.echo.stamp { leases.promise_since(to, contact.echo) } else { Span(0) };
-        // A former member that is part of the committed ring has returned.
-        let has_returned =
-            |node: &NodeId| !self.watches(*node) && self.state.committed().is_some_and(|ring| ring.contains(node));
-        let listed = |selected: fn(&Member) -> bool| {
-            leases
-                .nodes(|member| is_member && selected(member))
-                .into_iter()
-                .filter(|node| !has_returned(node))
-                .collect()
-        };
-        let ring = self.members.iter().copied().filter(|node| self.shares_ring(*node));
+        let env = call.env;
+        let now = env.now;
+        let echo = echo.unwrap_or(self.peers[to].contact.echo.stamp);
+        let mut status = self.status_for(to, replies, echo, env);
+        status.stamp = self.exchange.stamp(&mut self.peers.entry(to).contact, now);
+        if self.rank_flags() == 0 {
+            self.monitor.leases.renounce_candidates(status.stamp);
+        }
+
+        let is_padded = status.flags & flag::PADDED != 0;
+        let incarnation = self.exchange.incarnation;
+        let frame = StatusFrame { from: env.me, to, incarnation, ring: self.confirmed(), body: Body::Status(status) };
+        let mut frame = frame.encode(Order::NATIVE);
+        let least_size = if is_padded { call.full_frame } else { self.commit_padding(to, env).min(call.full_frame) };
+        if frame.len() < least_size {
+            frame.resize(least_size, 0);
+        }
+
+        // A padded status must test the path that data takes, so it is multicast if data is. Other receivers ignore it,
+        // because it is not addressed to them.
+        let is_multicast = is_padded && env.data_path == DataPath::Multicast;
+        let destination = if is_multicast { ALL } else { to };
+        self.monitor.leases.record(now, call.outputs);
+        send(call.outputs, destination, Bytes::from(frame));
+    }
+
+    /// This node's status for the node `to`, still without its stamp.
+    fn status_for(&self, to: NodeId, replies: u8, echo: u64, env: &Env) -> Status {
+        let now = env.now;
+        let peer = &self.peers[to];
+        let is_member = self.watches(to);
+
+        let mut flags = self.rank_flags() | self.admission_flags(to, env) | self.monitor.flags(&self.state, now);
+        if self.state == State::Settled {
+            flags |= flag::SETTLED;
+        }
+        if !is_member && peer.needs_full_size {
+            flags |= flag::FULL_SIZE;
+            if echo != 0 || replies == HANDSHAKE {
+                flags |= flag::PADDED;
+            }
+        }
+
+        let latest = peer.contact.echo;
+        let promise = if echo == latest.stamp { self.monitor.leases.promise_since(to, latest) } else { Span::ZERO };
         let is_on_probation = self.admission.is_protected() && !self.shares_ring(to);
         let probation = if is_on_probation { self.peers.probation_left(to, now) } else { Span::ZERO };
-        let status = Status {
-            flags: flags | self.monitor.flags(&self.state, now),
+        let mut status = Status {
+            flags,
             replies,
             echo,
             promise_ms: u32::try_from(promise.as_millis()).unwrap_or(u32::MAX),
             probation_ms: u16::try_from(probation.as_millis()).unwrap_or(u16::MAX),
             config_version: env.config_version,
-            rejected: listed(|member| member.rejected.is_some()),
-            released: listed(|member| member.released),
-            members: if self.shares_ring(to) { Vec::new() } else { ring.collect() },
-            hears: if lists_contacts { self.peers.nodes(|_, it| it.contact(now).is_some()) } else { Vec::new() },
-            stamp: self.exchange.stamp(&mut self.peers.entry(to).contact, now),
+            ..Status::default()
         };
-        if self.rank_flags() == 0 {
-            self.monitor.leases.renounce_candidates(status.stamp);
+
+        if is_member {
+            status.rejected = self.former_members(|member| member.rejected.is_some());
+            status.released = self.former_members(|member| member.released);
         }
-        let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
-        let mut frame =
-            StatusFrame { from: env.me, to, incarnation, ring: self.confirmed(), body }.encode(Order::NATIVE);
-        // A path that passes statuses but not the larger commit token would fail every attempt to form a ring. So in a
-        // slow membership change, statuses are padded to that token's size in corosync's encoding, and the member
-        // behind such a path counts as silent.
-        let nodes = (is_member && self.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
-        let padding = nodes.map_or(0, CommitToken::size_with_lease_offer).min(call.full_frame);
-        frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
-        // A padded status must test the path that data takes, so it is multicast if data is. Other receivers ignore it,
-        // because it is not addressed to them.
-        let is_multicast = flags & flag::PADDED != 0 && env.data_path == DataPath::Multicast;
-        self.monitor.leases.record(now, call.outputs);
-        send(call.outputs, if is_multicast { ALL } else { to }, Bytes::from(frame));
+        if !self.shares_ring(to) {
+            status.members = self.members.iter().copied().filter(|node| self.shares_ring(*node)).collect();
+        }
+        if is_member || peer.candidacy.rank(now) > Some(self.rank()) {
+            status.hears = self.peers.nodes(|_, candidacy| candidacy.contact(now).is_some());
+        }
+        status
+    }
+
+    /// The flags that tell the node `to` how far its admission to this ring, or this node's to its ring, has come.
+    fn admission_flags(&self, to: NodeId, env: &Env) -> u16 {
+        let now = env.now;
+        let host = if self.watches(to) { None } else { self.peers.host(self.rank(), now) };
+        let may_admit = self.is_operational() && host.is_none() && self.discovery_left(now) == Span::ZERO;
+        let is_ready = may_admit && self.peers.has_passed(to, now);
+
+        let mut flags = 0;
+        if is_ready || self.admission.is_merging(to) {
+            flags |= flag::READY;
+        }
+        if host == Some(to) && self.is_accepted_by(to, env) {
+            flags |= flag::ACCEPTED;
+        }
+        flags
+    }
+
+    /// The `selected` entries of the lease table, except former members that have returned. A former member has
+    /// returned if it is part of the ring to which this node has committed.
+    fn former_members(&self, selected: impl Fn(&Member) -> bool) -> Vec<NodeId> {
+        let is_in_committed_ring = |node: &NodeId| self.state.committed().is_some_and(|ring| ring.contains(node));
+        let has_returned = |node: &NodeId| !self.watches(*node) && is_in_committed_ring(node);
+        let mut nodes = self.monitor.leases.nodes(selected);
+        nodes.retain(|node| !has_returned(node));
+        nodes
+    }
+
+    /// The size to which a status for the node `to` is padded to test the path for the commit token; 0 for no padding.
+    ///
+    /// A path that passes statuses but not the larger commit token would fail every attempt to form a ring. So in a
+    /// slow membership change, statuses are padded to that token's size in corosync's encoding, and the member behind
+    /// such a path counts as silent.
+    fn commit_padding(&self, to: NodeId, env: &Env) -> usize {
+        if !self.watches(to) || !self.is_slow(env) {
+            return 0;
+        }
+        let nodes = self.monitor.leases.active().count() + 1;
+        CommitToken::size_with_lease_offer(nodes)
     }
 
     /// Sends status requests to the members that `poll` selects.
