@@ -1,7 +1,6 @@
 //! One client: its connection, and the state that the server keeps for it regardless of its IPC protocol.
 
 use evensong_core::submit::Wait;
-use evensong_core::time::Instant;
 use evensong_proto::Service;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
@@ -10,6 +9,7 @@ use super::chunk::Pool;
 use super::connection::{BacklogState, Connection, Leave};
 use super::lag::Lag;
 use super::reassembly::Reassembly;
+use super::refusal::RecentRefusal;
 use super::stats::{ClientStats, Counters};
 
 /// A client that completed its handshake.
@@ -59,8 +59,8 @@ pub struct Client {
     pub(super) must_read: bool,
     /// Whether the daemon is stopping, and accepts no further message or join from it.
     pub(super) is_stopping: bool,
-    /// Until when it counts as blocked, after flow control has refused one of its calls.
-    pub(super) refused_until: Option<Instant>,
+    /// Keeps it blocked for a while after flow control has refused one of its calls.
+    pub(super) refusal: RecentRefusal,
     pub(super) lag: Lag,
     pub(super) reassembly: Box<Reassembly>,
     pub(super) counters: Counters,
@@ -83,7 +83,7 @@ impl Client {
             backlog: Backlog::new(pool),
             must_read: false,
             is_stopping: false,
-            refused_until: None,
+            refusal: RecentRefusal::default(),
             lag: Lag::default(),
             reassembly: Box::default(),
             counters: Counters::default(),

@@ -118,6 +118,15 @@ pub enum Leave {
     Deferred,
 }
 
+/// Whether a request's message is delivered back to its sender before [`Connection::consume`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loopback {
+    /// The request has no message, or the sender gets the message later or not at all.
+    None,
+    /// The sender gets the message straight from its own memory.
+    InPlace,
+}
+
 /// The daemon's load, from which a dialect may derive how much of its queues a client should use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
@@ -169,9 +178,8 @@ pub trait Connection: Debug {
         true
     }
 
-    /// Called before the peeked request is executed. `loopback` is true for a message that is delivered back to its
-    /// sender before [`Connection::consume`].
-    fn begin(&mut self, _loopback: bool) -> Result<(), Fault> {
+    /// Called before the peeked request is executed or refused.
+    fn begin(&mut self, _loopback: Loopback) -> Result<(), Fault> {
         Ok(())
     }
 

@@ -5,9 +5,9 @@
 //! corosync 2 and 3 libraries. `shared` guards access to the memory and files that these *foreign* clients control.
 //!
 //! The rest is common to all dialects: `clients` is the connection table, `requests` the inbound path and `server`
-//! the outbound one. `backlog`, `lag` and `reassembly` hold per-client state and do not know the table.
-//! `monitor` tells the node which clients are behind in reading their events, and the node makes all flow-control
-//! decisions.
+//! the outbound one. The node reads a request through `source`. `backlog`, `lag`, `reassembly` and `refusal` hold
+//! per-client state and do not know the table. `monitor` tells the node which clients are behind in reading their
+//! events, and the node makes all flow-control decisions.
 
 mod acceptor;
 mod access;
@@ -28,10 +28,12 @@ mod openais;
 mod overtaking;
 mod qb;
 mod reassembly;
+mod refusal;
 mod requests;
 mod router;
 mod server;
 mod shared;
+mod source;
 mod stats;
 #[cfg(test)]
 mod tests;

@@ -1,56 +1,78 @@
 //! The inbound path: submits a bounded batch of one client's requests to the node.
 //!
-//! A message stays in the sender's buffer and is copied once, into Totem frames or into the recipient's event queue. On
-//! a ring of one node with several recipients besides the sender, it is first copied to private memory; otherwise the
-//! sender could modify it during delivery, and the recipients would get different bytes.
+//! A request stays in the client's queue until the daemon has finished with it, and passes these steps:
+//!
+//! 1. *Peek.* The connection decodes the oldest request, and leaves it in the queue.
+//! 2. *Submit.* The node's flow control accepts the request, refuses it, or makes it wait. The node reads the payload
+//!    of an accepted request through a source (see `source.rs`).
+//! 3. *Route.* The event loop carries out the node's outputs, which may still refer to the payload.
+//! 4. *Consume.* The connection removes the request, and the client may then reuse its memory.
+//!
+//! A request that must wait is not consumed. It ends the batch, and a later batch peeks it again, so the daemon needs
+//! no queue of its own. Consecutive short multicasts pass the steps together, as a *burst* (see `burst.rs`).
+//!
+//! A message stays in the sender's buffer and is copied once, into Totem frames or into the recipient's event queue.
+//! [`copy_if_shared`] makes the only exception.
 
 use evensong_core::node::Node;
-use evensong_core::submit::{Admission, Behind, Burst, Decision, Recipients, Source, Submission, Wait};
-use evensong_core::time::{Instant as CoreInstant, Span};
-use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::{Part, Payload, Reply, Request, Status};
+use evensong_core::submit::{Admission, Burst, Decision, Recipients, Submission, Wait};
+use evensong_proto::ids::ClientId;
+use evensong_proto::{Reply, Request, Status};
 use evensong_shm::Body;
 
-use super::burst::{next_payload, stride, Submitted};
+use super::burst::{stride, Submitted};
 use super::client::Client;
-use super::connection::{Incoming, Leave};
+use super::connection::{Buffer, Incoming, Leave, Loopback};
 use super::fault::Fault;
 use super::overtaking::answer_overdue_call;
-use super::reassembly::Fragment;
 use super::router::Router;
 use super::server::{Now, Server};
+use super::source::{BurstSource, RequestSource, Sender};
 
 /// A batch ends once it has this many requests; its last burst may exceed the limit. Without this limit and
 /// `BATCH_BYTES`, busy clients would delay the token until it counts as lost.
 const BATCH_REQUESTS: u32 = 128;
 /// A batch also ends once it has this many bytes in total; its last request or burst may exceed the limit.
 const BATCH_BYTES: u32 = 128 * 1024;
-/// A client whose call was refused with `Wait::Blocked` stays in flow control for this long, so that flow control does
-/// not end between its retries.
-const REFUSED_FOR: Span = Span::from_millis(50);
 
 /// The result of a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Served {
-    /// Requests executed or refused.
+    /// The number of requests that were executed or refused.
     pub requests: u32,
-    /// Their bytes.
+    /// The size of those requests, in bytes.
     pub bytes: u32,
-    /// What the next request waits for. For `REFUSED_FOR` after a call was refused with `Wait::Blocked`, this defaults
-    /// to `Wait::Blocked`, even if the client has no request queued.
+    /// What the next request waits for. Shortly after a call was refused with `Wait::Blocked`, this defaults to
+    /// `Wait::Blocked`, even if the client has no request queued (see `refusal.rs`).
     pub wait: Option<Wait>,
 }
 
-/// Executes requests; holds the buffers that are reused for each.
+impl Served {
+    /// Whether the batch may take another request. No request may pass one that waits.
+    #[inline]
+    fn may_continue(&self) -> bool {
+        let is_full = self.requests >= BATCH_REQUESTS || self.bytes >= BATCH_BYTES;
+        !is_full && self.wait.is_none()
+    }
+
+    /// Whether the client had a request, even if that request has to wait.
+    #[inline]
+    fn found_request(&self) -> bool {
+        self.requests > 0 || self.wait.is_some()
+    }
+}
+
+/// Serves the requests of all clients, and holds the buffers that every batch reuses.
 #[derive(Debug, Default)]
 pub struct Requests {
-    message: Vec<u8>,
-    /// The lengths of the messages of a burst.
-    lens: Vec<u32>,
+    /// The private copy that [`copy_if_shared`] makes.
+    private_copy: Vec<u8>,
+    /// The lengths of the messages of the peeked burst.
+    burst_lens: Vec<u32>,
 }
 
 impl Requests {
-    /// Serves one batch of a client.
+    /// Serves one batch of a client's requests. A fault marks the client for disconnection.
     pub fn serve(
         &mut self,
         id: ClientId,
@@ -59,285 +81,320 @@ impl Requests {
         router: &mut impl Router,
         now: Now,
     ) -> Served {
-        let mut served = Served::default();
-        let mut result = self.batch(id, server, node, router, now.core, &mut served);
-        if result.is_ok() && served != Served::default() {
-            result = answer_overdue_call(id, server, node, router, now);
+        let mut batch = Batch { id, server, node, router, now, buffers: self, served: Served::default() };
+        if let Err(fault) = batch.run() {
+            batch.server.clients.close(id, fault);
         }
-        if let Err(fault) = result {
-            server.clients.close(id, fault);
+        // The requests before a fault have been executed, so even a batch that has failed is finished.
+        batch.finish()
+    }
+}
+
+/// What has become of a single request.
+enum Outcome {
+    /// The request was executed, refused or withdrawn, and is to be consumed.
+    Handled,
+    /// The request stays in the client's queue.
+    Waits(Wait),
+}
+
+/// One batch of one client, and everything that its steps need.
+///
+/// The batch holds the client's id and no reference to the client. Submitting and routing need the whole server,
+/// because they deliver events to any client, so the batch looks its client up again after them.
+struct Batch<'a, R> {
+    id: ClientId,
+    server: &'a mut Server,
+    node: &'a mut Node,
+    router: &'a mut R,
+    now: Now,
+    buffers: &'a mut Requests,
+    served: Served,
+}
+
+impl<R: Router> Batch<'_, R> {
+    /// Serves the queued requests in their order, and then a call that has waited too long behind them.
+    #[inline]
+    fn run(&mut self) -> Result<(), Fault> {
+        self.serve_queue()?;
+        // The queue comes first, because a call that it reaches need not overtake anything. For the same reason, no
+        // call can be overdue if the queue was empty.
+        if self.served.found_request() {
+            answer_overdue_call(self.id, self.server, self.node, self.router, self.now)?;
         }
+        Ok(())
+    }
+
+    /// Serves requests until the queue is empty, a request must wait, or the batch is full.
+    #[inline]
+    fn serve_queue(&mut self) -> Result<(), Fault> {
+        while self.served.may_continue() {
+            let Some(client) = self.server.clients.get(self.id) else { break };
+            if client.closing {
+                break;
+            }
+            // The CPU stalls if it moves a value that was just written field by field. So neither `Incoming` is moved
+            // as a whole: a burst is borrowed, and a single request is taken apart where it is.
+            self.buffers.burst_lens.clear();
+            if let Some(burst) = &client.connection.peek_burst(&mut self.buffers.burst_lens) {
+                self.serve_burst(burst);
+                continue;
+            }
+            match client.connection.peek() {
+                Ok(Some(Incoming { request, buffer, at, size })) => {
+                    let outcome = self.execute_request(request, &*buffer, at)?;
+                    // The connection may reuse its buffer only if it has the last reference.
+                    drop(buffer);
+                    match outcome {
+                        Outcome::Handled => self.consume_request(size)?,
+                        Outcome::Waits(wait) => self.served.wait = Some(wait),
+                    }
+                }
+                Ok(None) => break,
+                Err(fault) => return Err(fault),
+            }
+        }
+        Ok(())
+    }
+
+    /// Submits, routes and consumes a peeked burst. If flow control accepts only its first messages, the others stay
+    /// in the queue.
+    #[inline]
+    fn serve_burst(&mut self, incoming: &Incoming) {
+        let lens = &self.buffers.burst_lens[..];
+        let burst = Burst::like(&incoming.request, lens).expect("a burst must multicast to a joined group");
+        let mut records = incoming.buffer.body(incoming.at, incoming.size);
+
+        let sender = Sender::new(self.id, self.server, self.node.id());
+        let mut source = BurstSource::new(sender, records);
+        let submission = Submission::Burst(burst, &mut source);
+        let Admission { executed, decision } = self.node.submit(self.id, submission, self.now.core);
+        let recipients = source.recipients();
+
+        let executed_lens = &lens[..executed];
+        let executed_bytes =
+            if executed == lens.len() { incoming.size } else { executed_lens.iter().copied().map(stride).sum() };
+        let executed_records = records.split_to(executed_bytes);
+        let body = copy_if_shared(executed_records, recipients, &mut self.buffers.private_copy);
+        self.router.route(self.node, self.server, Submitted { body, lens: executed_lens });
+
+        self.consume_burst(executed as u32, executed_bytes);
+        self.served.wait = match decision {
+            Decision::Accept => None,
+            // The messages of a burst have no reply that could carry a refusal, so they wait in either case.
+            Decision::Wait(wait) | Decision::Refuse(wait) => Some(wait),
+        };
+    }
+
+    /// Counts the first `messages` of the peeked burst, which take `bytes`, and removes them from the queue.
+    #[inline]
+    fn consume_burst(&mut self, messages: u32, bytes: u32) {
+        self.served.requests += messages;
+        self.served.bytes += bytes;
+        let Some(client) = self.client() else { return };
+        client.counters.requests += u64::from(messages);
+        client.connection.consume_burst(bytes);
+    }
+
+    /// Executes or refuses a peeked request, unless it must wait. Its payload, if any, is at offset `at` of `buffer`.
+    #[inline(always)]
+    fn execute_request(&mut self, request: Request, buffer: &dyn Buffer, at: u32) -> Result<Outcome, Fault> {
+        self.refresh_statistics(&request);
+        // The server decides before the node, because the node executes a request as soon as it accepts it.
+        match self.precheck(&request) {
+            Decision::Accept => self.submit_request(request, buffer, at),
+            Decision::Wait(wait) => Ok(Outcome::Waits(wait)),
+            Decision::Refuse(_) => refuse(self.id, self.server),
+        }
+    }
+
+    /// If the request reads statistics that the daemon counts, passes their current values to the node.
+    #[inline]
+    fn refresh_statistics(&mut self, request: &Request) {
+        let Some(prefix) = self.node.statistics_read_by(self.id, request) else { return };
+        let update = self.router.refresh_stats(prefix, self.node, self.server, self.now.core);
+        self.node.handle(update, self.now.core);
+    }
+
+    /// Decides on a request from the state of the connections, which the node's flow control does not know.
+    #[inline]
+    fn precheck(&mut self, request: &Request) -> Decision {
+        if self.is_early_rejoin(request) {
+            return Decision::Refuse(Wait::Turn);
+        }
+        let Some(client) = self.client() else { return Decision::Accept };
+        if client.is_stopping && is_refused_during_stop(request, client) {
+            return Decision::Refuse(Wait::Blocked);
+        }
+        if let Request::CpgLeave { group, .. } = request {
+            // A leave that may succeed as an overdue call must not fail here, so it waits until the join is complete.
+            if may_overtake_with_leave(client) && self.node.check_leave(self.id, group) == Err(Status::Busy) {
+                return Decision::Wait(Wait::Turn);
+            }
+        }
+        Decision::Accept
+    }
+
+    /// Whether the request joins a group from which the same process is still departing. A process stays in the group
+    /// until the queued messages of its earlier connection are sent.
+    #[inline]
+    fn is_early_rejoin(&mut self, request: &Request) -> bool {
+        let Some(earlier_id) = self.node.earlier_join(request) else { return false };
+        let Some(earlier) = self.server.clients.get(earlier_id) else { return false };
+        earlier.is_departing()
+    }
+
+    /// Submits a request to the node, and routes the outputs if the node accepts it.
+    #[inline(always)]
+    fn submit_request(&mut self, request: Request, buffer: &dyn Buffer, at: u32) -> Result<Outcome, Fault> {
+        let mut body = match request.payload() {
+            Some(payload) => buffer.body(at, payload.len()),
+            None => Body::of_slice(&[]),
+        };
+        let sender = Sender::new(self.id, self.server, self.node.id());
+        let mut source = RequestSource::new(sender, &request, body);
+        let admission = self.node.submit(self.id, Submission::Request(request, &mut source), self.now.core);
+        match admission.decision {
+            Decision::Accept => {
+                // A fragment needs no private copy here, because the server stores one copy for all recipients.
+                if !source.is_fragment() {
+                    body = copy_if_shared(body, source.recipients(), &mut self.buffers.private_copy);
+                }
+                self.router.route(self.node, self.server, Submitted { body, lens: &[] });
+                Ok(Outcome::Handled)
+            }
+            Decision::Wait(wait) => Ok(Outcome::Waits(wait)),
+            Decision::Refuse(wait) => self.pass_on_refusal(wait),
+        }
+    }
+
+    /// Reports to the client that flow control has refused its call, which would have had to wait for `wait`.
+    #[inline]
+    fn pass_on_refusal(&mut self, wait: Wait) -> Result<Outcome, Fault> {
+        let now = self.now.core;
+        let Some(client) = self.client() else { return Ok(Outcome::Handled) };
+        if may_overtake_with_leave(client) {
+            // Such a leave is never refused. It succeeds as an overdue call, and then waits here.
+            return Ok(Outcome::Waits(wait));
+        }
+        client.refusal.record(wait, now);
+        refuse(self.id, self.server)
+    }
+
+    /// Counts the peeked request, which takes `size` bytes, and removes it from the queue.
+    #[inline]
+    fn consume_request(&mut self, size: u32) -> Result<(), Fault> {
+        let Some(client) = self.server.clients.get(self.id) else { return Ok(()) };
+        self.served.requests += 1;
+        self.served.bytes += size;
+        client.counters.requests += 1;
+        client.connection.consume(&mut client.backlog)
+    }
+
+    /// Reports the result of the batch to the client and to the rest of the server, and returns it.
+    #[inline]
+    fn finish(self) -> Served {
+        let Batch { id, server, now, mut served, .. } = self;
         server.clients.stats.requests += u64::from(served.requests);
-        let load = server.load;
         let Some(client) = server.clients.get(id) else { return served };
-        client.connection.set_load(load);
-        if served.requests > 0 {
+        let has_consumed = served.requests > 0;
+
+        // The load comes first. It sets the client's quota, by which `end_batch` decides whether to wake a sender.
+        client.connection.set_load(server.load);
+        if has_consumed {
             client.connection.end_batch();
         }
-        if client.refused_until.is_some_and(|until| now.core < until) {
-            served.wait.get_or_insert(Wait::Blocked);
+
+        if client.refusal.blocks_at(now.core) && served.wait.is_none() {
+            served.wait = Some(Wait::Blocked);
         }
         server.clients.update_flow(id, |client| client.wait = served.wait);
-        if served.requests > 0 {
-            // Consuming a request may have added an event to the client's backlog: the return of a zero-copy buffer.
+
+        // The check for an owed wake-up comes last, after every step that may have written to the client's socket.
+        if has_consumed {
+            // Consuming a request may also have added an event to the backlog: the return of a zero-copy buffer.
             server.poll_reader(id);
         } else {
-            // A connection answers some requests by itself.
+            // A connection answers some requests by itself, so even an empty batch may have written to the socket.
             server.clients.check_owed(id);
         }
         served
     }
 
-    fn batch(
-        &mut self,
-        id: ClientId,
-        server: &mut Server,
-        node: &mut Node,
-        router: &mut impl Router,
-        now: CoreInstant,
-        served: &mut Served,
-    ) -> Result<(), Fault> {
-        while served.requests < BATCH_REQUESTS && served.bytes < BATCH_BYTES {
-            let Some(client) = server.clients.get(id).filter(|client| !client.closing) else { break };
-            self.lens.clear();
-            if let Some(burst) = &mut client.connection.peek_burst(&mut self.lens) {
-                let done = self.execute_burst(id, burst, server, node, router, now);
-                *served =
-                    Served { requests: served.requests + done.requests, bytes: served.bytes + done.bytes, ..done };
-                let Some(client) = server.clients.get(id) else { break };
-                client.counters.requests += u64::from(done.requests);
-                client.connection.consume_burst(done.bytes);
-                if done.wait.is_some() {
-                    break;
-                }
-                continue;
-            }
-            // `peeked` is used through a reference, because moving a value that was just written field by field stalls
-            // the CPU.
-            let mut peeked = client.connection.peek();
-            let Ok(Some(incoming)) = &mut peeked else { return peeked.map(drop) };
-            let size = incoming.size;
-            served.wait = self.execute(id, incoming, server, node, router, now)?;
-            drop(peeked);
-            let Some(client) = server.clients.get(id).filter(|_| served.wait.is_none()) else { break };
-            served.requests += 1;
-            served.bytes += size;
-            client.counters.requests += 1;
-            client.connection.consume(&mut client.backlog)?;
-        }
-        Ok(())
-    }
-
-    /// Submits a burst.
-    fn execute_burst(
-        &mut self,
-        id: ClientId,
-        incoming: &mut Incoming,
-        server: &mut Server,
-        node: &mut Node,
-        router: &mut impl Router,
-        now: CoreInstant,
-    ) -> Served {
-        let burst = Burst::like(&incoming.request, &self.lens).expect("a burst must multicast to a joined group");
-        let mut records = incoming.buffer.body(incoming.at, incoming.size);
-        let mut source = BurstSource { id, server, origin: node.id(), records, recipients: Recipients::default() };
-        let Admission { executed, decision } = node.submit(id, Submission::Burst(burst, &mut source), now);
-        let (lens, recipients) = (&self.lens[..executed], source.recipients);
-        let bytes = if executed == self.lens.len() { incoming.size } else { lens.iter().copied().map(stride).sum() };
-        let body = copy_if_shared(records.split_to(bytes), recipients, &mut self.message);
-        router.route(node, server, Submitted { body, lens });
-        let wait = if let Decision::Wait(wait) | Decision::Refuse(wait) = decision { Some(wait) } else { None };
-        Served { requests: executed as u32, bytes, wait }
-    }
-
-    /// Submits one request. Returns what it must wait for, or `None` if it was executed or refused.
+    /// The client that the batch serves.
     #[inline]
-    fn execute(
-        &mut self,
-        id: ClientId,
-        incoming: &mut Incoming,
-        server: &mut Server,
-        node: &mut Node,
-        router: &mut impl Router,
-        now: CoreInstant,
-    ) -> Result<Option<Wait>, Fault> {
-        let Incoming { request, buffer, at, .. } = incoming;
-        if let Some(prefix) = node.statistics_read_by(id, request) {
-            let update = router.refresh_stats(prefix, node, server, now);
-            node.handle(update, now);
-        }
-        match precheck(id, request, server, node) {
-            Decision::Accept => {}
-            Decision::Wait(wait) => return Ok(Some(wait)),
-            Decision::Refuse(_) => return refuse(id, server).map(|()| None),
-        }
-        let (payload, origin) = (request.payload(), node.id());
-        let body = payload.map_or(Body::of_slice(&[]), |payload| buffer.body(*at, payload.len()));
-        let part = if let Request::CpgPartialMcast { part, total, .. } = *request { Some((part, total)) } else { None };
-        let mut source = RequestSource { id, server, origin, payload, part, body, recipients: Recipients::default() };
-        // `CpgLocalGet` is only a placeholder, because the `Incoming` is not used again.
-        let request = std::mem::replace(request, Request::CpgLocalGet);
-        match node.submit(id, Submission::Request(request, &mut source), now).decision {
-            Decision::Accept => {
-                // A fragment needs no private copy here, because the server stores one copy for all recipients.
-                let body =
-                    if part.is_none() { copy_if_shared(body, source.recipients, &mut self.message) } else { body };
-                router.route(node, server, Submitted { body, lens: &[] });
-            }
-            Decision::Wait(wait) => return Ok(Some(wait)),
-            Decision::Refuse(wait) => {
-                let Some(client) = server.clients.get(id) else { return Ok(None) };
-                if client.connection.leave() != Leave::None {
-                    // Such a leave succeeds as an overdue call, and then waits here.
-                    return Ok(Some(wait));
-                }
-                if wait == Wait::Blocked {
-                    client.refused_until = Some(now.after(REFUSED_FOR));
-                }
-                refuse(id, server)?;
-            }
-        }
-        Ok(None)
+    fn client(&mut self) -> Option<&mut Client> {
+        self.server.clients.get(self.id)
     }
 }
 
-/// Decides on a request from the state of the connections, which the node's flow control does not know.
+/// Whether a daemon that is stopping refuses this request of `client`.
 #[inline]
-fn precheck(id: ClientId, request: &Request, server: &mut Server, node: &mut Node) -> Decision {
-    // A process stays in the group until the queued messages of its earlier connection are sent.
-    if node.earlier_join(request).and_then(|other| server.clients.get(other)).is_some_and(|it| it.is_departing()) {
-        return Decision::Refuse(Wait::Turn);
+fn is_refused_during_stop(request: &Request, client: &Client) -> bool {
+    if let Request::CpgJoin { .. } = request {
+        return true;
     }
-    let Some(client) = server.clients.get(id) else { return Decision::Accept };
-    match request {
-        Request::CpgJoin { .. } if client.is_stopping => Decision::Refuse(Wait::Blocked),
-        // In the other dialects, the library has already accepted a message.
-        _ if client.is_stopping && request.payload().is_some() && client.connection.is_call_and_reply() => {
-            Decision::Refuse(Wait::Blocked)
-        }
-        Request::CpgLeave { group, .. }
-            if client.connection.leave() != Leave::None && node.check_leave(id, group) == Err(Status::Busy) =>
-        {
-            Decision::Wait(Wait::Turn)
-        }
-        _ => Decision::Accept,
-    }
+    // A message can be refused only if its sender waits for a reply. In the other dialects, the library has already
+    // accepted the message.
+    let is_message = request.payload().is_some();
+    is_message && client.connection.is_call_and_reply()
 }
 
-/// Answers a client's current request with `CS_ERR_TRY_AGAIN`.
+/// Whether the client has a leave that has been answered ahead of its queued messages, or may be (see `overtaking.rs`).
+#[inline]
+fn may_overtake_with_leave(client: &Client) -> bool {
+    client.connection.leave() != Leave::None
+}
+
+/// Answers a client's peeked request with `CS_ERR_TRY_AGAIN`.
 #[cold]
-fn refuse(id: ClientId, server: &mut Server) -> Result<(), Fault> {
-    server.clients.get(id).map_or(Ok(()), |client| client.connection.begin(false))?;
+fn refuse(id: ClientId, server: &mut Server) -> Result<Outcome, Fault> {
+    // A connection expects a reply only for a request that has begun.
+    if let Some(client) = server.clients.get(id) {
+        client.connection.begin(Loopback::None)?;
+    }
     server.reply(id, &Reply::from(Err(Status::TryAgain)));
-    Ok(())
+    Ok(Outcome::Handled)
 }
 
-/// A client's side of one submitted request.
-struct RequestSource<'a> {
-    id: ClientId,
-    server: &'a mut Server,
-    origin: NodeId,
-    payload: Option<Payload>,
-    /// For a fragment, its position and the length of its message.
-    part: Option<(Part, u32)>,
-    body: Body<'a>,
-    recipients: Recipients,
-}
-
-impl Source for RequestSource<'_> {
-    fn behind(&mut self) -> Behind {
-        behind(self.id, self.server)
-    }
-
-    #[inline]
-    fn commit(&mut self, recipients: Recipients) -> bool {
-        let RequestSource { id, origin, payload, part, ref mut server, .. } = *self;
-        let Some(Client { connection, .. }) = server.clients.get(id) else { return false };
-        if payload.is_some() && !connection.claim() {
-            return false;
-        }
-        if let Err(fault) = connection.begin(recipients.in_place && recipients.sender) {
-            server.clients.close(id, fault);
-            return false;
-        }
-        let Some(payload) = payload else { return true };
-        let mut len = Some(payload.len());
-        // A sender that is in no group has no `pid`. Its fragments need no memory, because the node refuses them.
-        if let Some(((part, total), pid)) = part.zip(recipients.pid) {
-            if let Err(status) = server.admit_fragment(id, Fragment { from: (origin, pid), part, total, payload }) {
-                server.reply(id, &Reply::from(Err(status)));
-                return false;
-            }
-            // A fragmented message counts as sent once, with its full length, at its last fragment.
-            len = (part == Part::Last).then_some(total);
-        }
-        if let Some((client, len)) = server.clients.get(id).zip(len).filter(|_| recipients.sender) {
-            client.lag.sent(origin, len);
-        }
-        self.recipients = recipients;
-        true
-    }
-
-    #[inline]
-    fn next_payload(&mut self, _: u32) -> impl FnMut(&mut [u8]) {
-        reader(self.body)
-    }
-}
-
-/// A client's side of a submitted burst.
-struct BurstSource<'a> {
-    id: ClientId,
-    server: &'a mut Server,
-    origin: NodeId,
-    /// The records that the node has not read.
-    records: Body<'a>,
-    recipients: Recipients,
-}
-
-impl Source for BurstSource<'_> {
-    fn behind(&mut self) -> Behind {
-        behind(self.id, self.server)
-    }
-
-    fn commit(&mut self, recipients: Recipients) -> bool {
-        self.recipients = recipients;
-        true
-    }
-
-    #[inline]
-    fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]) {
-        if let Some(client) = self.server.clients.get(self.id).filter(|_| self.recipients.sender) {
-            client.lag.sent(self.origin, len);
-        }
-        reader(next_payload(&mut self.records, len))
-    }
-}
-
-#[inline]
-fn reader(mut body: Body<'_>) -> impl FnMut(&mut [u8]) + '_ {
-    move |into| body.split_to(into.len() as u32).copy_to(into)
-}
-
-/// What waits behind a client's queued messages. A client that is gone or is being closed counts as departing, and so
-/// does one whose check fails with a fault, which closes it.
-fn behind(id: ClientId, server: &mut Server) -> Behind {
-    let waiting = server.clients.with(id, |client| {
-        Ok(match client.connection.level()?.in_call {
-            true => Behind::Call,
-            false if client.is_stopping || client.connection.leave() != Leave::None => Behind::Departure,
-            false => Behind::Nothing,
-        })
-    });
-    waiting.unwrap_or(Behind::Departure)
-}
-
-/// Returns the payload, copied to `copy` if several other clients would read it straight from the sender's memory.
+/// Returns the bytes from which the recipients get a message or burst: `body` itself, or a private copy in `copy`.
+///
+/// On a ring of one node, the recipients get a message straight from the sender's memory. The sender could modify that
+/// memory during the delivery, and several other recipients would then get different bytes. Only they need the copy.
 #[inline]
 fn copy_if_shared<'a>(body: Body<'a>, recipients: Recipients, copy: &'a mut Vec<u8>) -> Body<'a> {
-    if !recipients.in_place || recipients.others <= 1 {
+    let is_shared = recipients.in_place && recipients.others > 1;
+    if !is_shared {
         return body;
     }
     copy.clear();
     body.append_to(copy);
     Body::of_slice(copy)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_ends_at_either_limit_or_at_a_request_that_waits() {
+        let almost_full = Served { requests: BATCH_REQUESTS - 1, bytes: BATCH_BYTES - 1, wait: None };
+        assert!(almost_full.may_continue());
+        assert!(!Served { requests: BATCH_REQUESTS, ..almost_full }.may_continue());
+        assert!(!Served { bytes: BATCH_BYTES, ..almost_full }.may_continue());
+        assert!(!Served { wait: Some(Wait::Turn), ..almost_full }.may_continue());
+    }
+
+    #[test]
+    fn only_several_other_recipients_of_a_message_in_place_need_a_private_copy() {
+        let is_copied = |recipients| {
+            let mut copy = Vec::new();
+            copy_if_shared(Body::of_slice(b"message"), recipients, &mut copy);
+            copy == b"message"
+        };
+        let shared = Recipients { sender: true, others: 2, in_place: true, pid: Some(1) };
+        assert!(is_copied(shared));
+        assert!(!is_copied(Recipients { others: 1, ..shared }));
+        assert!(!is_copied(Recipients { in_place: false, ..shared }));
+    }
 }

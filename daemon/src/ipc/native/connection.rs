@@ -21,7 +21,7 @@ use super::requests::RequestQueue;
 use super::wakeup::Wakeup;
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::burst::Burst;
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Leave, Liveness, Load, QueueLevel};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Leave, Liveness, Load, Loopback, QueueLevel};
 use crate::ipc::fault::Fault;
 
 /// Smallest quota of the request ring buffer, however many clients send.
@@ -150,7 +150,8 @@ impl Connection for NativeConnection {
         self.claimed || !self.requests.is_offer()
     }
 
-    fn begin(&mut self, loopback: bool) -> Result<(), Fault> {
+    fn begin(&mut self, loopback: Loopback) -> Result<(), Fault> {
+        let loopback = loopback == Loopback::InPlace;
         let header = self.requests.begin()?;
         self.zero_copy = request::lent(header)?.map(|(at, len)| ZeroCopy { at, len, loopback });
         let len = self.zero_copy.map_or(header.len, |buffer| buffer.len);

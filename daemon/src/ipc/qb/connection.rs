@@ -12,7 +12,7 @@ use super::notifier::Notifier;
 use super::requests::RequestQueue;
 use super::ring::{self, Consumer, Producer, RingBuffer};
 use crate::ipc::backlog::{Backlog, Queued};
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Loopback, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::listener::Peer;
 use crate::sys::mapping::page_size;
@@ -122,7 +122,7 @@ impl Connection for QbConnection {
         peeked
     }
 
-    fn begin(&mut self, _loopback: bool) -> Result<(), Fault> {
+    fn begin(&mut self, _loopback: Loopback) -> Result<(), Fault> {
         self.requests.begin()
     }
 
