@@ -1,7 +1,19 @@
 //! One dispatch call: receives the events of a connection, one at a time.
+//!
+//! The caller gets each event in place, in the event ring buffer. A *claim* keeps those bytes from the daemon and from
+//! other threads (see `claim.rs`). Each step of a call releases the previous event, claims the next, and reports that
+//! progress to the daemon. A step holds the lock of the connection's [`EventQueue`], but no lock is held between two
+//! steps. So a callback may take any time, and may itself dispatch.
+//!
+//! A step takes one of two paths:
+//!
+//! - Under load, the next event directly follows the previous one, and `claim_adjacent` only moves the claim.
+//! - `search` handles all other cases, such as the first event of a call, a fragment, or an empty ring buffer.
+//!
+//! A step never waits for new events. It returns [`Next::Wait`] instead, so that a C library can wait where its thread
+//! may be cancelled. Dropping the call leaves the socket readable exactly if an event is pending (see `readiness.rs`).
 
 use std::ptr::NonNull;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use evensong_proto::event::{self, kind};
@@ -10,6 +22,7 @@ use evensong_proto::{RecordHeader, Status};
 use crate::claim::{Claim, Claimed, CopyBuffer, TERMINATOR};
 use crate::event::{Decode, Record};
 use crate::events::EventQueue;
+use crate::mode::{CallProgress, Mode};
 use crate::mutex::CheckedGuard;
 use crate::reassembly::Progress;
 use crate::snapshot::Snapshot;
@@ -21,19 +34,6 @@ const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);
 /// How long a nonblocking call waits for the backlog in all. A daemon that takes longer is stalled, and must not stall
 /// its clients too.
 const BACKLOG_WAIT_MAX: Duration = Duration::from_secs(1);
-
-/// How many events a dispatch call delivers, and whether it waits for them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
-    /// Waits for one event.
-    One,
-    /// All pending events. It waits only for those that are already in the daemon's backlog.
-    All,
-    /// Events until the connection ends.
-    Blocking,
-    /// One event if there is one, else `CS_ERR_TRY_AGAIN`.
-    OneNonblocking,
-}
 
 /// The next step of a dispatch call.
 #[derive(Debug, PartialEq, Eq)]
@@ -79,21 +79,16 @@ impl<E> Next<E> {
 /// ```
 pub struct Dispatch<'c> {
     connection: &'c Connection,
-    mode: Mode,
-    /// The event that was delivered last.
+    progress: CallProgress,
+    /// The claim on the current event, which is the one that the last step returned.
     current: Option<Claim>,
-    /// Where its body is.
+    /// The body of the current event.
     body: NonNull<[u8]>,
-    /// Its body, if it was copied.
+    /// The memory of that body, if the event was copied.
     copy: CopyBuffer,
-    /// Its body, if it was reassembled. The spare capacity is for the [`TERMINATOR`].
+    /// The memory of that body, if the event was reassembled. The spare capacity is for the [`TERMINATOR`].
     reassembled: Option<Vec<u8>>,
-    /// Whether this call is limited to one event by its mode, and has delivered that event.
-    complete: bool,
-    /// Whether this call has taken some fragments of a message, and more are to come.
-    in_message: bool,
-    /// Whether the socket's readiness needs no update on drop.
-    finished: bool,
+    on_drop: OnDrop,
 }
 
 // SAFETY: `body` points to memory that the call owns or has claimed, and claims belong to no thread.
@@ -102,20 +97,37 @@ unsafe impl Send for Dispatch<'_> {}
 /// An event, with the lock under which it was claimed.
 type Locked<'c> = (CheckedGuard<'c, EventQueue>, Claimed);
 
+/// What dropping a call does with the socket, after it has released the current event.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OnDrop {
+    /// The drop publishes the freed space, and updates the socket's readiness.
+    UpdateSocket,
+    /// The socket is up to date already, or the call has been abandoned.
+    LeaveSocket,
+}
+
+/// How a step continues after it has found the ring buffer empty.
+enum OnEmpty {
+    /// The step checks the ring buffer again, because an event may have arrived or the connection may have ended.
+    CheckAgain,
+    /// The step returns [`Next::Wait`].
+    Wait,
+    /// The step returns [`Next::Done`].
+    Done,
+}
+
 impl<'c> Dispatch<'c> {
     /// Starts a dispatch call.
     #[inline]
     pub fn new(connection: &'c Connection, mode: Mode) -> Dispatch<'c> {
         Dispatch {
             connection,
-            mode,
+            progress: CallProgress::new(mode),
             current: None,
             body: NonNull::slice_from_raw_parts(NonNull::dangling(), 0),
             copy: CopyBuffer::default(),
             reassembled: None,
-            complete: false,
-            in_message: false,
-            finished: false,
+            on_drop: OnDrop::UpdateSocket,
         }
     }
 
@@ -139,9 +151,10 @@ impl<'c> Dispatch<'c> {
     #[inline(always)]
     pub fn next_record<'e, R>(&'e mut self, inspect: impl FnOnce(Record<'e>) -> R) -> Result<Next<R>, Status> {
         self.reassembled = None;
-        if self.complete {
+        if self.progress.is_limit_reached() {
             return Ok(Next::Done);
         }
+        // `_events` keeps the queue locked until `inspect` has returned.
         let (_events, Claimed { header, body }) = match self.claim_adjacent() {
             Some(locked) => locked,
             None => match self.search()? {
@@ -166,7 +179,8 @@ impl<'c> Dispatch<'c> {
 
     /// The bytes that the call has allocated for its events.
     pub fn size(&self) -> usize {
-        self.copy.size() + self.reassembled.as_ref().map_or(0, Vec::capacity)
+        let reassembled = self.reassembled.as_ref().map_or(0, Vec::capacity);
+        self.copy.size() + reassembled
     }
 
     /// Copies the current event before a fork. Returns `None` if it is not in the shared memory, or if there is no
@@ -184,18 +198,23 @@ impl<'c> Dispatch<'c> {
     /// running no other function of the connection.
     pub unsafe fn inherit(&mut self, snapshot: Option<Snapshot>) {
         let Some(claim @ (Claim::Record | Claim::Block(_))) = &mut self.current else { return };
-        *claim = Claim::Inherited { is_record: matches!(claim, Claim::Record) };
+        let is_record = matches!(claim, Claim::Record);
+        *claim = Claim::Inherited { is_record };
         if let Some(snapshot) = snapshot {
-            // SAFETY: this function's contract.
+            // SAFETY: the caller guarantees that the snapshot is of this fork, and that no other code uses the memory.
             unsafe { self.connection.channel.memory.privatize(snapshot) };
         }
     }
 
     /// Releases the current event but leaves the socket alone, for a thread that ends inside a callback.
     pub fn abandon(mut self) {
-        self.finished = true;
+        self.on_drop = OnDrop::LeaveSocket;
     }
 
+    /// The fast path: moves the claim from the current record to the one that directly follows it. Returns `None`, and
+    /// changes nothing, if the step needs [`Dispatch::search`].
+    ///
+    /// The event need not be counted, because only a call that is not limited to one event gets here.
     #[inline(always)]
     fn claim_adjacent(&mut self) -> Option<Locked<'c>> {
         let Some(Claim::Record) = self.current else { return None };
@@ -204,54 +223,68 @@ impl<'c> Dispatch<'c> {
         Some((events, claimed))
     }
 
+    /// The general path: releases the current event and claims the next. The loop repeats after a fragment that does
+    /// not complete its message, and if an event may have arrived since the ring buffer was found empty.
     #[inline(never)]
     fn search(&mut self) -> Result<Next<Locked<'c>>, Status> {
         let Connection { channel, zero_copy, .. } = self.connection;
-        self.finished = self.mode == Mode::All && !self.has_event() && !self.in_message && readiness::is_idle(channel);
-        if self.finished {
+        if self.can_end_without_lock() {
+            self.on_drop = OnDrop::LeaveSocket;
             return Ok(Next::Done);
         }
+        self.on_drop = OnDrop::UpdateSocket;
         loop {
             let mut events = self.connection.events().ok_or(Status::Library)?;
+            // An earlier pass may have updated the socket, but this pass can take another event.
+            self.on_drop = OnDrop::UpdateSocket;
+
+            // The release comes before the claim, because only one record at a time can be used in place.
             match self.current.take() {
                 Some(claim) => events.release(channel, zero_copy, claim),
                 None => events.resume(channel),
             }
-            self.finished = false;
+
             // The daemon may empty its backlog just after the ring buffer was found empty, so the flag is read first.
             let had_backlog = channel.has_backlog();
             let Some((claim, claimed)) = events.claim(channel, zero_copy, &mut self.copy)? else {
-                if self.mode == Mode::All {
-                    // Finishing here instead of on drop saves locking the queue again.
-                    events.finish(channel);
-                    self.finished = true;
-                }
-                drop(events);
+                self.unlock_empty_queue(events);
                 match self.on_empty(had_backlog)? {
-                    Some(next) => return Ok(next),
-                    None => continue,
+                    OnEmpty::CheckAgain => continue,
+                    OnEmpty::Wait => return Ok(Next::Wait),
+                    OnEmpty::Done => return Ok(Next::Done),
                 }
             };
             self.current = Some(claim);
+
+            // A fragment is copied before the progress is reported, because the daemon may overwrite it from then on.
             let event = match claimed.header.kind {
                 kind::CPG_PARTIAL_DELIVER => self.reassemble(&mut events, claimed)?,
                 _ => Some(claimed),
             };
+            // The progress is reported before the caller gets the event, because its callback may poll the socket.
             events.report_progress(channel);
+
             if let Some(event) = event {
-                self.count_event();
+                self.progress.count_event();
                 return Ok(Next::Event((events, event)));
             }
-            if self.complete {
+            if self.progress.is_limit_reached() {
                 return Ok(Next::Done);
             }
         }
     }
 
-    #[inline]
-    fn count_event(&mut self) {
-        self.complete = matches!(self.mode, Mode::One | Mode::OneNonblocking);
-        self.in_message = false;
+    /// Whether a call for all events has nothing to release, nothing to deliver, and no socket to update.
+    #[inline(always)]
+    fn can_end_without_lock(&self) -> bool {
+        if self.progress.mode() != Mode::All {
+            return false;
+        }
+        if self.has_event() || self.progress.is_in_message() {
+            return false;
+        }
+        // This check comes last, because it uses up the record that a send has found the daemon alive.
+        readiness::is_idle(&self.connection.channel)
     }
 
     /// Adds a claimed fragment to its message, and returns the message if it is complete.
@@ -260,58 +293,92 @@ impl<'c> Dispatch<'c> {
         let Claimed { header, body } = claimed;
         // SAFETY: the daemon does not reuse the range before `events` has published its head.
         let body = unsafe { std::slice::from_raw_parts(body.as_ptr(), header.len as usize) };
-        let (part, len) = event::decode_partial(header.flags, body).map_err(|_| Status::Library)?;
-        match events.reassembly.add(part, len, &body[event::PARTIAL_PREFIX..]) {
-            Progress::Incomplete => self.in_message = true,
-            // A dropped fragment counts as an event, so it ends a call that is limited to one event.
-            Progress::Stray => self.count_event(),
+        let (part, total) = event::decode_partial(header.flags, body).map_err(|_| Status::Library)?;
+        let fragment = &body[event::PARTIAL_PREFIX..];
+        match events.reassembly.add(part, total, fragment) {
+            Progress::Incomplete => {
+                self.progress.count_fragment();
+                Ok(None)
+            }
+            Progress::Stray => {
+                // A dropped fragment counts as an event, so it ends a call that is limited to one event.
+                self.progress.count_event();
+                Ok(None)
+            }
             Progress::Complete(message) => {
-                let message = &mut **self.reassembled.insert(message);
+                let message = self.reassembled.insert(message).as_mut_slice();
                 let header = RecordHeader { len: message.len() as u32, kind: kind::CPG_DELIVER, flags: 0, ..header };
-                return Ok(Some(Claimed { header, body: NonNull::from(message).cast() }));
+                Ok(Some(Claimed { header, body: NonNull::from(message).cast() }))
             }
         }
-        Ok(None)
     }
 
-    /// Returns the dispatch call's next step when the ring buffer is empty, or `None` if the caller must check for an
-    /// event again.
+    /// Unlocks a queue that has no event. A call for all events usually ends now, so it updates the socket first, which
+    /// saves locking the queue again on drop.
     #[inline(always)]
-    fn on_empty<E>(&mut self, had_backlog: bool) -> Result<Option<Next<E>>, Status> {
-        match self.mode {
-            Mode::One | Mode::Blocking => Ok(self.prepare_wait().then_some(Next::Wait)),
-            Mode::All if (self.in_message || had_backlog) && self.await_backlog() => Ok(None),
-            Mode::All => Ok(Some(Next::Done)),
-            // A call that has begun a fragmented message waits for the rest, if that is in the daemon's backlog.
-            Mode::OneNonblocking if self.in_message && self.await_backlog() => Ok(None),
-            Mode::OneNonblocking => Err(Status::TryAgain),
+    fn unlock_empty_queue(&mut self, mut events: CheckedGuard<'c, EventQueue>) {
+        if self.progress.mode() == Mode::All {
+            events.finish(&self.connection.channel);
+            self.on_drop = OnDrop::LeaveSocket;
         }
+        drop(events);
     }
 
+    /// Decides how a step continues when the ring buffer is empty. The queue must be unlocked, because this function
+    /// may wait for the daemon's backlog.
+    #[inline(always)]
+    fn on_empty(&self, had_backlog: bool) -> Result<OnEmpty, Status> {
+        let without_event = match self.progress.mode() {
+            Mode::One | Mode::Blocking => {
+                let may_wait = self.prepare_wait();
+                return Ok(if may_wait { OnEmpty::Wait } else { OnEmpty::CheckAgain });
+            }
+            Mode::All => Ok(OnEmpty::Done),
+            Mode::OneNonblocking => Err(Status::TryAgain),
+        };
+        if self.progress.awaits_backlog(had_backlog) {
+            let may_have_event = self.await_backlog();
+            if may_have_event {
+                return Ok(OnEmpty::CheckAgain);
+            }
+        }
+        without_event
+    }
+
+    /// Asks the daemon for a wake-up at the next event. Returns false if the caller must not wait for it, because an
+    /// event has arrived or the connection has ended.
     fn prepare_wait(&self) -> bool {
-        self.connection.events().is_none_or(|mut events| events.prepare_wait(&self.connection.channel))
+        let Some(mut events) = self.connection.events() else { return true };
+        events.prepare_wait(&self.connection.channel)
     }
 
-    /// Waits for events that did not fit into the ring buffer. Such events are already pending in the daemon, so even
-    /// the nonblocking modes are allowed to wait for them. Returns true if the caller must check for an event again.
+    /// Waits for events that did not fit into the ring buffer. Returns true if the caller must check again.
     fn await_backlog(&self) -> bool {
-        let (channel, start) = (&self.connection.channel, Instant::now());
-        while channel.control().event_backlog().load(Ordering::Acquire) != 0 && start.elapsed() < BACKLOG_WAIT_MAX {
-            if !self.prepare_wait() || sys::poll_in(channel.fd(), BACKLOG_TIMEOUT) != 0 {
+        let channel = &self.connection.channel;
+        let start = Instant::now();
+        while channel.has_backlog() && start.elapsed() < BACKLOG_WAIT_MAX {
+            let may_wait = self.prepare_wait();
+            if !may_wait {
+                return true;
+            }
+            let is_woken = sys::poll_in(channel.fd(), BACKLOG_TIMEOUT) != 0;
+            if is_woken {
                 return true;
             }
         }
-        // The last of them may have arrived since the ring buffer was checked.
-        self.connection.events().is_some_and(|mut events| !events.is_empty(channel))
+        // The last events of the backlog may have arrived since the ring buffer was checked.
+        let Some(mut events) = self.connection.events() else { return false };
+        !events.is_empty(channel)
     }
 
+    /// Ends the call: releases the current event, and updates the socket if that is still to be done.
     fn finish(&mut self) {
         let Connection { channel, zero_copy, .. } = self.connection;
         let Some(mut events) = self.connection.events() else { return };
         if let Some(claim) = self.current.take() {
             events.release(channel, zero_copy, claim);
         }
-        if !self.finished {
+        if self.on_drop == OnDrop::UpdateSocket {
             events.finish(channel);
         }
     }
@@ -320,7 +387,8 @@ impl<'c> Dispatch<'c> {
 impl Drop for Dispatch<'_> {
     #[inline]
     fn drop(&mut self) {
-        if self.has_event() || !self.finished {
+        // A call that has nothing left to do does not take the lock.
+        if self.has_event() || self.on_drop == OnDrop::UpdateSocket {
             self.finish();
         }
     }
