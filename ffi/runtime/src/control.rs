@@ -12,7 +12,7 @@ use evensong_connection::{Connection, Mode};
 use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
 use evensong_proto::{Service, Status};
 
-use crate::dispatch::{Dispatch, FinalizedStatus, Source};
+use crate::dispatch::{FinalizedStatus, LoopState, Source};
 use crate::{DispatchSlots, Handles};
 
 /// Converts a `cs_dispatch_flags_t` value. Unknown values act as `CS_DISPATCH_BLOCKING`.
@@ -106,7 +106,7 @@ impl<L: Library> Instance<L> {
 }
 
 /// The state of one dispatch call.
-pub type DispatchState<L> = Dispatch<Instance<L>>;
+pub type DispatchState<L> = LoopState<Instance<L>>;
 
 /// [`crate::dispatch::dispatch`] for a `cs_dispatch_flags_t` value.
 pub fn dispatch<L: Library>(

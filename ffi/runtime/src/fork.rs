@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use evensong_proto::Status;
 
-use crate::dispatch::{Dispatch, Source};
+use crate::dispatch::{LoopState, Source};
 use crate::DispatchSlots;
 
 /// Registers the handlers for the dispatch calls of `S`, unless that has been done.
@@ -29,16 +29,16 @@ fn register<S: Source>() -> Result<(), Status> {
     Ok(())
 }
 
-fn for_each_call<S: Source>(visit: impl Fn(&mut Dispatch<S>)) {
+fn for_each_call<S: Source>(visit: impl Fn(&mut LoopState<S>)) {
     DispatchSlots::for_each(S::slots(), |call, _| visit(call));
 }
 
 extern "C" fn before<S: Source>() {
-    for_each_call::<S>(Dispatch::before_fork);
+    for_each_call::<S>(LoopState::before_fork);
 }
 
 extern "C" fn in_parent<S: Source>() {
-    for_each_call::<S>(Dispatch::after_fork_in_parent);
+    for_each_call::<S>(LoopState::after_fork_in_parent);
 }
 
 extern "C" fn in_child<S: Source>() {

@@ -8,7 +8,7 @@ use evensong_connection::cpg::{Event, GroupChange};
 use evensong_connection::{Connection, Mode, RingChange};
 use evensong_proto::ids::RingId;
 use evensong_proto::{CpgMember, Status};
-use evensong_runtime::dispatch::{Dispatch, FinalizedStatus, Source};
+use evensong_runtime::dispatch::{FinalizedStatus, LoopState, Source};
 use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::instance::{Generation, Instance};
@@ -78,7 +78,7 @@ pub enum Call {
 }
 
 /// The state of one dispatch call.
-pub type DispatchState<G> = Dispatch<Instance<G>>;
+pub type DispatchState<G> = LoopState<Instance<G>>;
 
 /// Runs the client's callbacks for pending events.
 pub fn dispatch<G: Generation>(handle: u64, mode: Mode) -> Status {

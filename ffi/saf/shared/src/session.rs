@@ -15,7 +15,7 @@ use evensong_proto::coded::Coded;
 use evensong_proto::saf::{Answer, Event, Op, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
-use evensong_runtime::dispatch::{Dispatch, FinalizedStatus, Source};
+use evensong_runtime::dispatch::{FinalizedStatus, LoopState, Source};
 use evensong_runtime::{DispatchSlots, Handles};
 use evensong_types::saais::*;
 use parking_lot::Mutex;
@@ -32,7 +32,7 @@ const IDLE_MAX: usize = 4;
 static HANDLES: Handles<Session> = Handles::new();
 
 thread_local! {
-    static SLOTS: DispatchSlots<Dispatch<Session>> = const { DispatchSlots::new() };
+    static SLOTS: DispatchSlots<LoopState<Session>> = const { DispatchSlots::new() };
 }
 
 /// A closure that calls the client's callback and owns its arguments. The thread may exit inside the callback, so the
@@ -202,7 +202,7 @@ impl Source for Session {
         &HANDLES
     }
 
-    fn slots() -> &'static LocalKey<DispatchSlots<Dispatch<Session>>> {
+    fn slots() -> &'static LocalKey<DispatchSlots<LoopState<Session>>> {
         &SLOTS
     }
 
