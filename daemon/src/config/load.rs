@@ -8,15 +8,13 @@ use evensong_proto::ids::NodeId;
 
 use super::checks;
 use super::host::Host;
-use super::keys::tree::Tree;
-use super::keys::{parse, secret, validate};
+use super::keys::{parse, validate};
 use super::problem::{self, Place, Problem, Problems, Rejected, Severity};
-use super::reload::{self, keep_fixed};
 use super::settings::map::{self, Keys};
-use super::settings::nodes::{self, effective_ids, Node};
+use super::settings::nodes::Node;
 use super::settings::protocol::{frame_size, node_config, CLUSTER_NAME};
 use super::settings::system::{self, SystemConfig};
-use super::settings::{crypto, legacy, logging, network, quorum, totem, uidgid};
+use super::settings::{self, Context, Settings};
 use super::text::encoding;
 use super::text::source::{self, Source, DEFAULT_FILE};
 use crate::ipc::{Access, ForeignIpc, Limits};
@@ -133,11 +131,13 @@ fn built_in(ident: &str) -> Outcome {
     problems.add(Severity::Info, None, "", text);
     let system = SystemConfig::default();
     checks::system::check(&tree.root, &system, &mut problems);
+    let id = NodeId(own.node_id);
+    let frame_size = frame_size(&tree.root, TransportKind::Udpu, &mut problems);
     let notes = problems.into_sorted();
     let config = DaemonConfig {
         source: Source::BuiltIn,
-        node: node_config(&tree.root, TransportKind::Udpu, NodeId(own.node_id), vec![NodeId(own.node_id)], &own),
-        keys: built_in_keys(NodeId(own.node_id)),
+        node: node_config(&tree.root, TransportKind::Udpu, frame_size, id, vec![id], &own),
+        keys: built_in_keys(id),
         net: None,
         transport: TransportKind::Udpu,
         nodes: Vec::new(),
@@ -167,109 +167,58 @@ fn built_in_keys(node: NodeId) -> Keys {
 /// Checks the text of a file against `host`. `before` is `None` for a start, and the active configuration for a reload.
 pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before: Option<&Keys>) -> Outcome {
     let mut problems = Problems::default();
-    let Some(text) = encoding::normalize(text, &Place { file: file.clone(), line: 0 }, &mut problems) else {
-        return Outcome { config: None, problems: problems.into_sorted() };
-    };
-    let mut tree = parse::parse(&text, file, &mut problems);
-    validate::check(&tree, &mut problems);
-    if legacy::applies(&tree.root) {
-        legacy::add_defaults(&mut tree.root);
-    }
-    if let Some(before) = before {
-        keep_fixed(&mut tree.root, before, &mut problems);
-        reload::check_quorum(&tree.root, before, &mut problems);
-    }
-    build(&tree, &text, ident, host, before, problems)
+    let settings = build(text, file, &Context { ident, host, before }, &mut problems);
+    let problems = problems.into_sorted();
+    let config = settings.and_then(|settings| daemon_config(settings, file, &problems));
+    Outcome { config, problems }
 }
 
-/// Turns the `tree` of `text` into settings and checks their meaning.
-fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Keys>, mut problems: Problems) -> Outcome {
-    let file = &tree.root.at.file;
-    let root = &tree.root;
-    let log = logging::build(root, ident, &mut problems);
-    checks::logging::check_files(root, &log, &mut problems);
-    let system = system::system(root);
-    checks::system::check(root, &system, &mut problems);
-    checks::resources::check(root, &mut problems);
-    let own = system::own(root);
-    let limits = system::limits(root, &mut problems);
-    let readers = system::readers(root, &limits, &mut problems);
-    let access = uidgid::read(root, before.is_some(), &mut problems);
-    let mut nodes = nodes::read(root, &mut problems);
-    if let Some(before) = before {
-        reload::keep_derived_ids(root, &mut nodes, before);
+/// Takes the `bytes` of a file through the five stages. Returns `None` if the file is rejected.
+fn build(bytes: &[u8], file: &Arc<Path>, context: &Context<'_>, problems: &mut Problems) -> Option<Settings> {
+    // 1. The bytes become text. Only this stage can end the run early, so that one run reports all problems.
+    let text = encoding::normalize(bytes, &Place { file: Arc::clone(file), line: 0 }, problems)?;
+
+    // 2. The text becomes a tree of keys, and each key is validated by itself.
+    let tree = parse::parse(&text, file, problems);
+    validate::check(&tree, problems);
+
+    // 3. The keys become settings. No later stage changes them.
+    let settings = settings::read(tree, &text, context, problems);
+
+    // 4. The checks compare the settings with each other and with the host.
+    checks::check(&settings, context.host, problems);
+
+    // 5. A reload also compares them with the active configuration.
+    if let Some(before) = context.before {
+        super::reload::check(&settings, before, context.host, problems);
     }
-    let transport = totem::transport(root);
-    let mut local = None;
-    let mut net = None;
-    let mut keys = Keys::new();
-    // With unbalanced braces, keys end up in the wrong sections, so these checks would mislead.
-    if tree.balanced {
-        let is_legacy = legacy::applies(root);
-        (local, net) = match is_legacy {
-            true => checks::legacy::read(root, host, &mut problems).unzip(),
-            false => (checks::membership::check(tree, &mut nodes, &own, host, &mut problems), None),
-        };
-        let ids = effective_ids(&nodes, root);
-        // `at` is the local node's index in the nodelist.
-        let at = local.and_then(|local| ids.iter().position(|id| *id == local));
-        net = at.and_then(|at| network::read(root, &nodes, at, &ids, &mut problems)).or(net);
-        checks::knet::check_unsupported(root, &nodes, &mut problems);
-        if is_legacy || !nodes.is_empty() {
-            let source = crypto::KeySource {
-                text,
-                state_dir: &system.state_dir,
-                has_peers: nodes.len() > 1,
-                is_fips: host.is_fips(),
-            };
-            let crypto = crypto::read(root, &source, &mut problems);
-            if let Some(net) = &mut net {
-                net.knet.crypto = crypto;
-            }
-        }
-        if let Some(local) = local {
-            checks::quorum::check(root, local, &quorum::read(root, &nodes, &ids), &mut problems);
-            if let Some(before) = before {
-                reload::check(local, &nodes, &ids, before, host, &mut problems);
-            }
-        }
-        frame_size(root, transport, &mut problems);
-        let facts = map::Facts { ids: &ids, local: at, net: net.as_ref(), access: &access };
-        keys = map::keys(root, &facts, &mut problems);
-        keys.extend(secret::cmap_entry(root, text));
-        if let Some((id, net)) = local.zip(net.as_ref()).filter(|_| is_legacy) {
-            keys.extend(legacy::keys(id, net));
-        }
-        if let Some(before) = before {
-            reload::legacy::check(root, before, &keys, &mut problems);
-        }
+
+    if problems.rejected() {
+        return None;
     }
-    let rejected = problems.rejected();
-    let problems = problems.into_sorted();
-    let node = local.filter(|_| !rejected).map(|local| {
-        let mut ids = if nodes.is_empty() { vec![local] } else { effective_ids(&nodes, root) };
-        ids.sort();
-        let quorum = quorum::read(root, &nodes, &effective_ids(&nodes, root));
-        NodeConfig {
-            quorum,
-            readers,
-            inline_key: secret::inline_key(root, text),
-            ..node_config(root, transport, local, ids, &own)
-        }
-    });
-    let config = node.map(|node| DaemonConfig {
+    Some(settings)
+}
+
+/// Selects the parts of accepted `settings` that the daemon needs. Such settings always have a local node.
+fn daemon_config(settings: Settings, file: &Path, notes: &[Problem]) -> Option<DaemonConfig> {
+    let cluster = settings.cluster?;
+    let has_peers = settings.nodes.len() > 1;
+    let net = match cluster.net {
+        Some(net) if has_peers || net.discovery => Some(net),
+        _ => None,
+    };
+    Some(DaemonConfig {
         source: Source::File(file.to_path_buf()),
-        node,
-        keys,
-        net: net.filter(|net| net.discovery || nodes.len() > 1),
-        transport,
-        log,
-        system,
-        limits,
-        socket_mode: own.socket_mode,
-        foreign_ipc: own.foreign_ipc,
-        notes: problems.clone(),
-        nodes,
-    });
-    Outcome { config, problems }
+        node: cluster.local?,
+        keys: cluster.keys,
+        net,
+        transport: settings.transport,
+        nodes: settings.nodes,
+        log: settings.log,
+        system: settings.system,
+        limits: settings.limits,
+        socket_mode: settings.own.socket_mode,
+        foreign_ipc: settings.own.foreign_ipc,
+        notes: notes.to_vec(),
+    })
 }

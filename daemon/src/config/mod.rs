@@ -2,7 +2,7 @@
 //! problems.
 //!
 //! The stages are `text`, `keys`, `settings`, `checks` and `reload`. Each imports only from earlier ones, and adds what
-//! it finds to [`problem::Problems`]. `load` takes a file through them.
+//! it finds to [`problem::Problems`]. `load` takes a file through each of them once, in that order.
 
 mod checks;
 pub mod generated;

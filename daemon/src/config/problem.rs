@@ -176,10 +176,59 @@ pub fn one_edit_note(problems: &[Problem]) -> Option<Problem> {
 /// Maximum number of problems listed per severity. Further ones are only counted.
 const LISTED_MAX: usize = 50;
 
+/// The subject of a problem.
+///
+/// The order of the topics decides which of two problems on one line is shown first, and which problems are listed if
+/// there are too many. A problem can cause further ones in later topics, so the earlier topic takes precedence,
+/// whichever stage has found its problem.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Topic {
+    /// The encoding, the syntax, and each key by itself.
+    #[default]
+    File,
+    /// The `logging` section and the log files.
+    Logging,
+    /// The `system` and `resources` sections.
+    System,
+    /// The limits and permissions of clients.
+    Clients,
+    /// The `nodelist` sections as a whole.
+    Nodelist,
+    /// The `totem` section, and the way in which the file describes its cluster.
+    Totem,
+    /// The ids, names and links of the nodes.
+    Nodes,
+    /// The search for the local node.
+    LocalNode,
+    /// The addresses of all nodes, as seen from the local node.
+    Addresses,
+    /// The id of the local node.
+    LocalId,
+    /// The settings of the transport.
+    Network,
+    /// The cipher, the hash and the cluster key.
+    Crypto,
+    /// The `quorum` section.
+    Quorum,
+    /// The changes that a reload makes to the nodes of a nodelist.
+    NodeChanges,
+    /// The value of `netmtu`.
+    FrameSize,
+    /// The names of the cmap keys.
+    Cmap,
+    /// The changes that a reload makes to a legacy file.
+    LegacyChanges,
+}
+
 /// The problems found so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Problems {
-    list: Vec<Problem>,
+    /// The topic that `add` gives to a problem.
+    topic: Topic,
+    /// The problems that may be listed: the first [`LISTED_MAX`] of each topic and severity.
+    stored: Vec<(Topic, Problem)>,
+    /// The number of problems in `stored` for each topic and severity.
+    stored_counts: BTreeMap<(Topic, Severity), usize>,
     /// The number of problems of each severity, including the omitted ones.
     counts: BTreeMap<Severity, usize>,
     /// The last omitted problem. `add` returns it so that the caller can set a hint as usual.
@@ -187,6 +236,12 @@ pub struct Problems {
 }
 
 impl Problems {
+    /// Sets the topic of all problems that are added from now on.
+    pub fn about(&mut self, topic: Topic) -> &mut Problems {
+        self.topic = topic;
+        self
+    }
+
     /// Adds a problem; a hint may follow with [`Problem::hint`].
     pub fn add(&mut self, severity: Severity, at: Option<&Place>, key: &str, text: impl Into<String>) -> &mut Problem {
         let problem = Problem {
@@ -197,16 +252,18 @@ impl Problems {
             hint: String::new(),
             concern: None,
         };
-        let is_full = self.is_full(severity);
         *self.counts.entry(severity).or_default() += 1;
-        if is_full {
+        let stored_count = self.stored_counts.entry((self.topic, severity)).or_default();
+        if *stored_count == LISTED_MAX {
             return self.omitted.insert(problem);
         }
-        self.list.push(problem);
-        self.list.last_mut().expect("the list is not empty after a push")
+        *stored_count += 1;
+        self.stored.push((self.topic, problem));
+        let (_, problem) = self.stored.last_mut().expect("the list is not empty after a push");
+        problem
     }
 
-    /// Whether further problems of this severity are only counted.
+    /// Whether there are already as many problems of this severity as can be listed.
     pub fn is_full(&self, severity: Severity) -> bool {
         self.counts.get(&severity).is_some_and(|count| *count >= LISTED_MAX)
     }
@@ -233,7 +290,7 @@ impl Problems {
 
     /// The highest severity of any problem.
     pub fn worst(&self) -> Option<Severity> {
-        self.list.iter().map(|problem| problem.severity).max()
+        self.counts.keys().max().copied()
     }
 
     /// Whether the file must not be used.
@@ -252,7 +309,7 @@ impl Problems {
     }
 
     fn append_up_to(&mut self, worst: Severity, other: Problems) {
-        for Problem { severity, at, key, text, hint, .. } in other.list {
+        for Problem { severity, at, key, text, hint, .. } in listed(other.stored) {
             self.add(severity.min(worst), at.as_ref(), &key, text).hint(hint);
         }
         // Also count the problems that `other` has omitted from its list.
@@ -263,12 +320,13 @@ impl Problems {
 
     /// The listed problems, sorted by file and line. Those about a whole file follow its other problems, and those
     /// without a position come last. If problems were omitted, a final entry gives their number.
-    pub fn into_sorted(mut self) -> Vec<Problem> {
+    pub fn into_sorted(self) -> Vec<Problem> {
+        let mut list = listed(self.stored);
         let place = |at: &Place| (at.file.clone(), at.line.wrapping_sub(1));
-        self.list.sort_by_key(|problem| (problem.at.is_none(), problem.at.as_ref().map(place)));
+        list.sort_by_key(|problem| (problem.at.is_none(), problem.at.as_ref().map(place)));
         if let Some((severity, _)) = self.counts.iter().rfind(|(_, count)| **count > LISTED_MAX) {
-            let text = format!("{} more problems are not shown", self.counts.values().sum::<usize>() - self.list.len());
-            self.list.push(Problem {
+            let text = format!("{} more problems are not shown", self.counts.values().sum::<usize>() - list.len());
+            list.push(Problem {
                 severity: *severity,
                 at: None,
                 key: String::new(),
@@ -277,8 +335,23 @@ impl Problems {
                 concern: None,
             });
         }
-        self.list
+        list
     }
+}
+
+/// Selects the first [`LISTED_MAX`] problems of each severity, in the order of their topics.
+fn listed(mut stored: Vec<(Topic, Problem)>) -> Vec<Problem> {
+    stored.sort_by_key(|(topic, _)| *topic);
+    let mut counts: BTreeMap<Severity, usize> = BTreeMap::new();
+    let mut list = Vec::new();
+    for (_, problem) in stored {
+        let count = counts.entry(problem.severity).or_default();
+        if *count < LISTED_MAX {
+            *count += 1;
+            list.push(problem);
+        }
+    }
+    list
 }
 
 impl Problem {
@@ -291,5 +364,38 @@ impl Problem {
     /// Sets the hint.
     pub fn hint(&mut self, hint: impl Into<String>) {
         self.hint = hint.into();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn line(line: u32) -> Place {
+        Place { file: Arc::from(Path::new("t")), line }
+    }
+
+    fn texts(problems: Problems) -> Vec<String> {
+        problems.into_sorted().into_iter().map(|problem| problem.text).collect()
+    }
+
+    #[test]
+    fn problems_are_sorted_by_line_and_then_by_topic() {
+        let mut problems = Problems::default();
+        problems.about(Topic::Network).error(&line(2), "", "third");
+        problems.about(Topic::Totem).warning(&line(2), "", "second");
+        problems.about(Topic::Quorum).error(&line(1), "", "first");
+        assert_eq!(texts(problems), ["first", "second", "third"]);
+    }
+
+    #[test]
+    fn an_earlier_topic_displaces_a_later_one_from_a_full_list() {
+        let mut problems = Problems::default();
+        for _ in 0..LISTED_MAX + 1 {
+            problems.about(Topic::Network).error(&line(1), "", "effect");
+        }
+        problems.about(Topic::Totem).error(&line(2), "", "cause");
+        let texts = texts(problems);
+        assert_eq!(texts[LISTED_MAX - 2..], ["effect", "cause", "2 more problems are not shown"]);
     }
 }

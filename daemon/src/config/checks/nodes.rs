@@ -1,16 +1,13 @@
-//! Checks the nodelist, and finds the local node in it.
+//! Checks the names, ids and links of the nodes in the nodelist.
 
 use std::net::IpAddr;
 
-use crate::config::host::Host;
-use crate::config::keys::tree::Entry;
-use crate::config::keys::value::is_address;
-use crate::config::problem::{Problems, Severity};
+use crate::config::problem::Problems;
 use crate::config::settings::nodes::{Node, LINKS_MAX};
 use crate::config::text::quote::quoted;
 
-/// Checks the nodelist, and returns the index of the local node. `chosen` is the entry `evensong.local_node`.
-pub fn check(nodes: &[Node], chosen: Option<&Entry>, host: &Host, problems: &mut Problems) -> Option<usize> {
+/// Checks each node, and compares it with the other nodes.
+pub fn check(nodes: &[Node], problems: &mut Problems) {
     for (n, node) in nodes.iter().enumerate() {
         if node.addresses.iter().all(Option::is_none) {
             problems
@@ -18,35 +15,18 @@ pub fn check(nodes: &[Node], chosen: Option<&Entry>, host: &Host, problems: &mut
                 .hint("add ring0_addr");
         }
         check_name(node, &nodes[..n], problems);
-        if let Some((id, at)) = &node.id {
-            let duplicate = nodes[..n].iter().find(|other| other.id.as_ref().is_some_and(|(other, _)| other == id));
-            if let Some(duplicate) = duplicate {
-                let text = format!(
-                    "{} and {} (line {}) both have id {id}",
-                    node.label(),
-                    duplicate.label(),
-                    duplicate.at.line
-                );
-                problems.error(at, "nodelist.node.nodeid", text);
-            }
-        }
+        check_id(node, &nodes[..n], problems);
     }
     links(nodes, problems);
-    match chosen {
-        Some(entry) => by_name(nodes, entry, problems),
-        None => local(nodes, host, problems),
-    }
 }
 
-/// The node that `evensong.local_node` names.
-fn by_name(nodes: &[Node], entry: &Entry, problems: &mut Problems) -> Option<usize> {
-    let found =
-        nodes.iter().position(|node| node.name.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(&entry.value)));
-    if found.is_none() {
-        let text = format!("no node is named {}", quoted(&entry.value));
-        problems.error(&entry.at, "evensong.local_node", text).hint("use a name of the nodelist");
+fn check_id(node: &Node, earlier: &[Node], problems: &mut Problems) {
+    let Some((id, at)) = node.id() else { return };
+    let is_duplicate = |other: &&Node| other.id().is_some_and(|(other, _)| other == id);
+    if let Some(duplicate) = earlier.iter().find(is_duplicate) {
+        let text = format!("{} and {} (line {}) both have id {id}", node.label(), duplicate.label(), duplicate.at.line);
+        problems.error(at, "nodelist.node.nodeid", text);
     }
-    found
 }
 
 fn check_name(node: &Node, earlier: &[Node], problems: &mut Problems) {
@@ -88,48 +68,4 @@ fn links(nodes: &[Node], problems: &mut Problems) {
             problems.error(&at, &format!("nodelist.node.ring{link}_addr"), text);
         }
     }
-}
-
-/// Finds the local node by the first of these tests that a node passes: its `name` or `ring0_addr` is the exact host
-/// name; its `name` is the host name apart from the domain; one of its `ringN_addr` values is an address or the name of
-/// this host; its `name` or one of those values resolves to an address of this host.
-fn local(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usize> {
-    let is_host_name = |name: Option<&String>| name.is_some_and(|name| name.eq_ignore_ascii_case(host.name()));
-    let exact_name = |node: &Node| {
-        is_host_name(node.name.as_ref()) || is_host_name(node.addresses[0].as_ref().map(|(address, _)| address))
-    };
-    let same_name = |node: &Node| node.name.as_ref().is_some_and(|name| host.is_called(name));
-    let texts = |node: &Node| node.addresses.iter().flatten().map(|(text, _)| text.clone()).collect::<Vec<_>>();
-    let by_address =
-        |node: &Node| texts(node).iter().any(|text| host.is_called(text) || text.parse().is_ok_and(|a| host.has(a)));
-    let found = nodes.iter().position(exact_name).or_else(|| nodes.iter().position(same_name));
-    let mut matches = nodes.iter().filter(|node| found.is_none() && by_address(node));
-    if let Some((first, second)) = matches.next().zip(matches.next()).filter(|(a, b)| texts(a) != texts(b)) {
-        let text = format!("{} and {} both match this host; using the first", first.label(), second.label());
-        problems.warning(&second.at, "nodelist.node", text).hint(format!("name the local node {}", host.name()));
-    }
-    let found = found.or_else(|| nodes.iter().position(by_address));
-    if found.is_some() || nodes.is_empty() {
-        return found;
-    }
-    let mut names: Vec<String> =
-        nodes.iter().flat_map(texts).chain(nodes.iter().filter_map(|n| n.name.clone())).collect();
-    names.retain(|name| name.parse::<IpAddr>().is_err() && is_address(name));
-    names.dedup();
-    let resolved = host.resolve_needed(&names, |found| found.addresses().any(|address| host.has(*address)));
-    let by_lookup = |node: &Node| {
-        let own = node.name.iter().chain(node.addresses.iter().flatten().map(|(text, _)| text));
-        own.flat_map(|name| resolved.get(name)).flatten().any(|address| host.has(*address))
-    };
-    let found = nodes.iter().position(by_lookup);
-    if found.is_none() {
-        let problem = problems.add(
-            Severity::Error,
-            nodes.first().map(|node| &node.at),
-            "nodelist",
-            format!("no node matches this host, which has name {} and addresses {}", host.name(), host.address_list()),
-        );
-        problem.hint(resolved.failures().unwrap_or_default());
-    }
-    found
 }

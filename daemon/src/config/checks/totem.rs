@@ -9,7 +9,7 @@ use crate::config::keys::tree::Section;
 use crate::config::keys::value::parse_int;
 use crate::config::problem::{Problems, Severity};
 use crate::config::settings::interface::{link_number, PORT};
-use crate::config::settings::nodes::{Node, LINKS_MAX};
+use crate::config::settings::nodes::{IdSetting, Node, LINKS_MAX};
 use crate::config::settings::totem::{place, transport};
 use crate::net::TransportKind;
 
@@ -137,34 +137,30 @@ fn other_transports(root: &Section, problems: &mut Problems) {
     }
 }
 
+/// Checks the `nodeid` keys against the transport: knet needs a small id for every node, whereas udp and udpu can
+/// derive one.
 fn node_ids(root: &Section, nodes: &[Node], problems: &mut Problems) {
-    let knet = transport(root) == TransportKind::Knet;
+    let key = "nodelist.node.nodeid";
+    let is_knet = transport(root) == TransportKind::Knet;
     for node in nodes {
-        match &node.id {
-            Some((id, at)) if knet && *id >= KNET_ID_END => {
-                let text = format!("the knet transport needs ids below {KNET_ID_END}, not {id}");
-                problems.error(at, "nodelist.node.nodeid", text);
+        match &node.id_setting {
+            IdSetting::Valid(id, at) if is_knet && *id >= KNET_ID_END => {
+                problems.error(at, key, format!("the knet transport needs ids below {KNET_ID_END}, not {id}"));
             }
-            None if node.id_is_wrong => {}
-            None if node.zero_id.is_some() => {
-                let (severity, text) = match knet {
-                    true => (Severity::Error, "0 is reserved; ids start at 1"),
-                    false => (Severity::Flaw, "0 is reserved; the id is derived from ring0_addr instead"),
-                };
-                problems.add(severity, node.zero_id.as_ref(), "nodelist.node.nodeid", text);
+            IdSetting::Valid(..) | IdSetting::Invalid => {}
+            IdSetting::Zero(at) if is_knet => {
+                problems.error(at, key, "0 is reserved; ids start at 1");
             }
-            None if knet => {
-                problems.error(&node.at, "nodelist.node.nodeid", format!("missing for {}", node.label()));
+            IdSetting::Zero(at) => {
+                problems.flaw(at, key, "0 is reserved; the id is derived from ring0_addr instead");
             }
-            None => {
-                problems.add(
-                    Severity::Info,
-                    Some(&node.at),
-                    "nodelist.node.nodeid",
-                    format!("missing for {}; derived from ring0_addr", node.label()),
-                );
+            IdSetting::Missing if is_knet => {
+                problems.error(&node.at, key, format!("missing for {}", node.label_without_id()));
             }
-            Some(_) => {}
+            IdSetting::Missing => {
+                let text = format!("missing for {}; derived from ring0_addr", node.label_without_id());
+                problems.info(&node.at, key, text);
+            }
         }
     }
 }

@@ -1,58 +1,26 @@
-//! Checks what a reload may change, by corosync's rules.
+//! The fifth stage: checks what a reload may change, by corosync's rules.
 //!
-//! Some keys ([`FIXED`]) keep their active value and cause a warning, while the rest of the file is applied. Two
-//! changes reject the whole file: a new id for the local node, and a new address for an existing node id.
-//! `legacy::check` also rejects adding or removing the nodelist.
+//! Two changes reject the whole file: a new id for the local node, and a new address for an existing node id.
+//! `legacy::check` also rejects adding or removing the nodelist. The keys that only a restart can change reject
+//! nothing, because `settings::fixed` has kept their active values.
 //!
 //! Throughout this module, `before` holds the cmap keys of the active configuration.
 
-pub mod legacy;
+mod legacy;
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use evensong_core::map::Map;
 use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 
 use crate::config::host::Host;
-use crate::config::keys::tree::{Entry, Section};
-use crate::config::problem::{Concern, Problems, Severity};
-use crate::config::settings::interface::{self, Interface};
+use crate::config::keys::tree::Section;
+use crate::config::problem::{Concern, Problems, Severity, Topic};
 use crate::config::settings::map::{value, Keys};
 use crate::config::settings::nodes::{Node, LINKS_MAX};
-use crate::config::settings::{network, totem};
-use crate::net::{derived_group, TransportKind};
+use crate::config::settings::Settings;
 
-/// The keys that only a restart can change, by section.
-const FIXED: [(&str, &[&str]); 4] = [
-    ("totem", &["threads", "ip_version", "ip_dscp", "link_mode", "netmtu", "transport", "cluster_name"]),
-    ("quorum", &["provider"]),
-    (
-        "system",
-        &["move_to_root_cgroup", "allow_knet_handle_fallback", "sched_rr", "priority", "qb_ipc_type", "state_dir"],
-    ),
-    (
-        "evensong",
-        &[
-            "ipc_ring_size",
-            "ipc_clients_max",
-            "ipc_memory_max",
-            "ipc_socket_mode",
-            "foreign_ipc",
-            "openais_cpg_flow_control",
-            "reader_timeout_ms",
-            "replica_timeout_ms",
-            "reader_backlog_soft",
-            "reader_backlog_max",
-            "spin_us",
-            "offload",
-            "rt",
-            "lock_memory",
-            "sa_forum",
-            "local_node",
-        ],
-    ),
-];
 /// The keys of `quorum` that the votequorum service reads only at the start. As in corosync, cmap shows their new
 /// values.
 const READ_AT_START: [&str; 7] = [
@@ -64,8 +32,6 @@ const READ_AT_START: [&str; 7] = [
     "allow_downscale",
     "expected_votes_tracking",
 ];
-/// The keys of link 0 that only a restart can change with udp and udpu.
-const FIXED_LINK: [&str; 4] = ["broadcast", "mcastaddr", "mcastport", "ttl"];
 
 /// The cmap keys of the active configuration and of the members, which a reload is checked against.
 pub fn active_keys(map: &Map) -> Keys {
@@ -74,33 +40,20 @@ pub fn active_keys(map: &Map) -> Keys {
     keys.map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
 
-/// Restores the active value of each key that a reload cannot change, and warns if the file has a different one.
-pub fn keep_fixed(root: &mut Section, before: &Keys, problems: &mut Problems) {
-    for (section, keys) in FIXED {
-        for key in keys {
-            let entry = root.last(section, key).cloned();
-            keep(root, section, entry, &format!("{section}.{key}"), before, problems);
-        }
+/// Compares the new settings with the active configuration.
+pub fn check(settings: &Settings, before: &Keys, host: &Host, problems: &mut Problems) {
+    let root = &settings.root;
+    check_quorum(root, before, problems.about(Topic::File));
+
+    let Some(cluster) = &settings.cluster else { return };
+    if let Some(local) = &cluster.local {
+        check_nodes(local.node, &settings.nodes, &cluster.ids, before, host, problems.about(Topic::NodeChanges));
     }
-    if totem::transport(root) == TransportKind::Knet {
-        keep_ports(root, before, problems);
-    } else {
-        for key in FIXED_LINK {
-            let (entry, path) = (network::interface(root, key).cloned(), format!("totem.interface.0.{key}"));
-            let new = entry.as_ref().and_then(|entry| value("totem.interface", entry));
-            let old = before.get(&path).cloned();
-            let default = default_value(root, key, old.as_ref().or(new.as_ref()));
-            // Port 0 also selects the default.
-            let effective = |value: Option<Value>| value.filter(|value| *value != Value::U16(0)).or(default.clone());
-            if effective(old) != effective(new) {
-                keep(root, "totem.interface", entry, &path, before, problems);
-            }
-        }
-    }
+    legacy::check(root, before, &cluster.keys, problems.about(Topic::LegacyChanges));
 }
 
 /// Warns about each changed key that the votequorum service will not read before a restart.
-pub fn check_quorum(root: &Section, before: &Keys, problems: &mut Problems) {
+fn check_quorum(root: &Section, before: &Keys, problems: &mut Problems) {
     for key in READ_AT_START {
         let (entry, path) = (root.last("quorum", key), format!("quorum.{key}"));
         if entry.and_then(|entry| value("quorum", entry)).as_ref() != before.get(&path) {
@@ -110,98 +63,9 @@ pub fn check_quorum(root: &Section, before: &Keys, problems: &mut Problems) {
     }
 }
 
-/// Keeps the id of a current member if it was derived from a host name, even if that name's address has changed.
-pub fn keep_derived_ids(root: &Section, nodes: &mut [Node], before: &Keys) {
-    if totem::transport(root) == TransportKind::Knet {
-        return;
-    }
-    let text = |key: &str| before.get(key).and_then(Value::as_text);
-    for node in nodes.iter_mut().filter(|node| node.id.is_none() && !node.id_is_wrong) {
-        let Some((name, at)) = node.addresses[0].as_ref().filter(|(name, _)| name.parse::<IpAddr>().is_err()) else {
-            continue;
-        };
-        let old = before.keys().find_map(|key| key.strip_suffix(".ring0_addr").filter(|_| text(key) == Some(name)));
-        let Some(Value::U32(id)) = old.and_then(|old| before.get(&format!("{old}.nodeid"))) else { continue };
-        if text(&format!("runtime.members.{id}.status")) == Some("joined") {
-            node.id = Some((*id, at.clone()));
-        }
-    }
-}
-
-/// Keeps the port of each knet link that exists before and after the reload.
-fn keep_ports(root: &mut Section, before: &Keys, problems: &mut Problems) {
-    let active = |link: u8, key: &str| before.get(&format!("totem.interface.{link}.{key}"));
-    for link in 0..LINKS_MAX as u8 {
-        let address = format!("ring{link}_addr");
-        let stays = before.contains_key(&format!("nodelist.node.0.{address}"))
-            && root.last("nodelist.node", &address).is_some();
-        let port = match active(link, "mcastport") {
-            Some(Value::U16(port @ 1..)) => *port,
-            _ => {
-                interface::default_port(link, |link| active(link, "broadcast").and_then(Value::as_text) == Some("yes"))
-            }
-        };
-        if !stays || port == interface::port(root, link) {
-            continue;
-        }
-        let at = Interface::new(root, link).get("mcastport").map_or(&root.at, |entry| &entry.at).clone();
-        let text = format!("cannot be changed on an existing link; it remains {port}");
-        problems
-            .warning(&at, &format!("totem.interface.{link}.mcastport"), text)
-            .concern(Concern::NotApplied)
-            .hint("remove the link and reload, then add it with the new port and reload again");
-        // The last value of a key applies, so a further `interface` section restores the active port.
-        let entry = |key: &str, value: u16| Entry { key: key.to_owned(), value: value.to_string(), at: at.clone() };
-        let mut section = Section::new("totem.interface", &at);
-        section.entries = vec![entry("linknumber", link.into()), entry("mcastport", port)];
-        root.sections.push(section);
-    }
-}
-
-/// The default value of a key of link 0. cmap may hold this value even if the file does not set the key. For
-/// `mcastaddr`, `known` is the old or new value, which gives the address family.
-fn default_value(root: &Section, key: &str, known: Option<&Value>) -> Option<Value> {
-    Some(match key {
-        "broadcast" => Value::text("no"),
-        "mcastport" => Value::U16(interface::PORT),
-        "ttl" => Value::U8(1),
-        _ if totem::transport(root) != TransportKind::Udp => return None,
-        _ if network::interface(root, "broadcast").is_some_and(|entry| entry.value == "yes") => {
-            Value::text(Ipv4Addr::BROADCAST.to_string())
-        }
-        _ => {
-            let known = known?.as_text()?.parse::<IpAddr>().ok()?;
-            let name = root.last("totem", "cluster_name").map_or("", |entry| entry.value.as_str());
-            Value::text(derived_group(name, known.is_ipv4()).to_string())
-        }
-    })
-}
-
-/// If the `new` entry differs from the active value of the cmap key `path`, warns and puts the active value into the
-/// tree.
-fn keep(root: &mut Section, section: &str, new: Option<Entry>, path: &str, before: &Keys, problems: &mut Problems) {
-    let old = before.get(path);
-    if new.as_ref().and_then(|entry| value(section, entry)).as_ref() == old {
-        return;
-    }
-    let at = new.map_or_else(|| root.at.clone(), |entry| entry.at);
-    let text = old.map(text);
-    let stays = text.as_ref().map_or_else(|| "unset".to_owned(), |text| format!("\"{text}\""));
-    problems
-        .warning(&at, path, format!("cannot be changed without a restart; it remains {stays}"))
-        .concern(Concern::NotApplied);
-    let key = path.rsplit('.').next().unwrap_or_default();
-    root.put(section, key, text.map(|value| Entry { key: key.to_owned(), value, at }));
-}
-
-fn text(value: &Value) -> String {
-    let number = || value.as_u64().map(|number| number.to_string());
-    value.as_text().map(str::to_owned).or_else(number).unwrap_or_default()
-}
-
 /// Reports the changes that reject a reload. `id` is the local node's id in the new file, and `ids` are the ids of
 /// `nodes`.
-pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &Host, problems: &mut Problems) {
+fn check_nodes(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &Host, problems: &mut Problems) {
     let own = before.get("nodelist.local_node_pos").and_then(Value::as_u64);
     let own = own.and_then(|at| before.get(&format!("nodelist.node.{at}.nodeid"))).and_then(Value::as_u64);
     if let Some(own) = own.filter(|own| *own != u64::from(id.0)) {
@@ -276,6 +140,7 @@ mod tests {
 
     use super::*;
     use crate::config::load::{load_text, Outcome};
+    use crate::net::TransportKind;
 
     const FILE: &str = "totem {\nversion: 2\ncluster_name: lab\ntransport: udpu\ninterface {\nmcastport: 5405\n}\n}\n\
                         nodelist {\nnode {\nname: a\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n\

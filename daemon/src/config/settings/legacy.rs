@@ -7,6 +7,7 @@ use evensong_proto::Value;
 use super::{system, totem};
 use crate::config::keys::tree::{Entry, Section};
 use crate::config::keys::value::is_address;
+use crate::config::problem::Place;
 use crate::net::{NetConfig, TransportKind};
 
 /// The remedy for settings that only knet can honour.
@@ -33,6 +34,21 @@ pub fn members(section: &Section) -> Vec<&Entry> {
 pub fn ring_number(section: &Section) -> u8 {
     let entry = section.get("linknumber").or_else(|| section.get("ringnumber"));
     entry.and_then(|entry| entry.value.parse().ok()).unwrap_or(0)
+}
+
+/// The line and the key that configure redundant rings over udp or udpu, if the file has such rings. An `interface`
+/// section for a ring other than 0 is enough in a legacy file. Any other file must also set `rrp_mode` to a value other
+/// than `none`.
+pub fn redundant_rings(root: &Section) -> Option<(&Place, &'static str)> {
+    if totem::transport(root) == TransportKind::Knet {
+        return None;
+    }
+    let second = root.all("totem.interface").into_iter().find(|section| ring_number(section) != 0)?;
+    match root.last("totem", "rrp_mode") {
+        Some(mode) if mode.value != "none" => Some((&mode.at, "totem.rrp_mode")),
+        _ if applies(root) => Some((&second.at, "totem.interface")),
+        _ => None,
+    }
 }
 
 /// Whether the file sets neither `secauth` nor `crypto_hash`. Before corosync 3, such a file had encryption enabled.

@@ -7,35 +7,12 @@ use evensong_proto::ids::NodeId;
 
 use super::interface::{port, Interface};
 use super::legacy::UPGRADE_HINT;
-use super::nodes::{endpoints, id_of, Node};
+use super::nodes::{endpoints, Node};
 use super::{knet, ring, totem};
-use crate::config::host::Host;
 use crate::config::keys::tree::{Entry, Section};
 use crate::config::keys::value::{parse_dscp, parse_int};
 use crate::config::problem::Problems;
 use crate::net::{IpVersion, KnetConfig, NetConfig, TransportKind};
-
-/// Gives each node without a `nodeid` the id that is derived from its IPv4 address on link 0.
-pub fn derive_ids(nodes: &mut [Node], clear_high_bit: bool, host: &Host, problems: &mut Problems) {
-    let lacks = |node: &Node| node.addresses[0].clone().filter(|_| node.id.is_none() && !node.id_is_wrong);
-    let names = nodes.iter().filter_map(lacks).map(|(name, _)| name).filter(|name| name.parse::<IpAddr>().is_err());
-    let found = host.resolve_needed(&names.collect::<Vec<_>>(), |_| false);
-    for node in nodes {
-        let Some((name, at)) = lacks(node) else { continue };
-        let literal = name.parse().map(|address| vec![address]).ok();
-        match literal.as_ref().or_else(|| found.get(&name)).and_then(|addresses| IpVersion::V4.choose(addresses)) {
-            Some(IpAddr::V4(address)) => node.id = Some((id_of(address, clear_high_bit), at)),
-            _ => {
-                let cause = match found.failure(&name) {
-                    Some(reason) => format!("cannot be resolved to derive one: {reason}"),
-                    None => "has no IPv4 address to derive one from".to_owned(),
-                };
-                let text = format!("{} has no nodeid, and {name} {cause}", node.label());
-                problems.error(&node.at, "nodelist.node.nodeid", text).hint("set nodeid");
-            }
-        }
-    }
-}
 
 /// Reads the transport's settings, and reports what is wrong with them to `problems`. A result does not mean that they
 /// are valid. Returns `None` only if the local node has no address on the first link.

@@ -1,11 +1,8 @@
 //! Reads the `nodelist` section.
 
-use std::net::{IpAddr, Ipv4Addr};
-
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
-use super::totem;
-use crate::config::keys::tree::Section;
+use crate::config::keys::tree::{Entry, Section};
 use crate::config::keys::value::parse_int;
 use crate::config::problem::{Place, Problems};
 use crate::net::Peer;
@@ -13,17 +10,28 @@ use crate::net::Peer;
 /// Maximum number of links.
 pub const LINKS_MAX: usize = 8;
 
+/// The `nodeid` key of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum IdSetting {
+    /// The node has no such key.
+    Missing,
+    /// The value on this line is 0, which counts as unset.
+    Zero(Place),
+    /// The value is not a node id. `keys::validate` has reported it.
+    Invalid,
+    /// This id is set on this line.
+    Valid(u32, Place),
+}
+
 /// A node as listed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     /// Line that opens its section.
     pub at: Place,
-    /// Its id, if one is set or has been derived from its address, with the line of that setting.
-    pub id: Option<(u32, Place)>,
-    /// Whether `nodeid` is set to an invalid value.
-    pub id_is_wrong: bool,
-    /// The line of `nodeid: 0`, which counts as unset.
-    pub zero_id: Option<Place>,
+    /// Its `nodeid` key.
+    pub id_setting: IdSetting,
+    /// The id that has been derived from its address because `nodeid` is unset, with the line of that address.
+    pub derived_id: Option<(u32, Place)>,
     /// Its votes, if set.
     pub votes: Option<u32>,
     /// Its name, if set.
@@ -36,9 +44,8 @@ impl Node {
     fn new(at: &Place) -> Node {
         Node {
             at: at.clone(),
-            id: None,
-            id_is_wrong: false,
-            zero_id: None,
+            id_setting: IdSetting::Missing,
+            derived_id: None,
             votes: None,
             name: None,
             addresses: Default::default(),
@@ -52,23 +59,42 @@ impl Node {
         node
     }
 
-    /// The node's description in messages.
-    pub fn label(&self) -> String {
-        match (&self.name, &self.id) {
-            (Some(name), _) => format!("node \"{name}\""),
-            (None, Some((id, _))) => format!("node {id}"),
-            (None, None) => format!("the node on line {}", self.at.line),
+    /// The id that is set or derived, with the line that it comes from.
+    pub fn id(&self) -> Option<(u32, &Place)> {
+        if let IdSetting::Valid(id, at) = &self.id_setting {
+            return Some((*id, at));
+        }
+        let (id, at) = self.derived_id.as_ref()?;
+        Some((*id, at))
+    }
+
+    /// The address on link 0 with its line, if `nodeid` is unset and the id must therefore come from that address.
+    pub fn id_source(&self) -> Option<(String, Place)> {
+        match self.id_setting {
+            IdSetting::Missing | IdSetting::Zero(_) => self.addresses[0].clone(),
+            IdSetting::Invalid | IdSetting::Valid(..) => None,
         }
     }
 
-    /// The configured node id, or else the node's IPv4 address on link 0 as a number.
-    pub fn effective_id(&self, clear_high_bit: bool) -> Option<u32> {
-        if let Some((id, _)) = &self.id {
-            return Some(*id);
+    /// The names or addresses of the node on all its links.
+    pub fn hosts(&self) -> impl Iterator<Item = &String> {
+        self.addresses.iter().flatten().map(|(host, _)| host)
+    }
+
+    /// The node's description in messages.
+    pub fn label(&self) -> String {
+        match (&self.name, self.id()) {
+            (None, Some((id, _))) => format!("node {id}"),
+            _ => self.label_without_id(),
         }
-        let (address, _) = self.addresses[0].as_ref()?;
-        let IpAddr::V4(address) = address.parse().ok()? else { return None };
-        Some(id_of(address, clear_high_bit))
+    }
+
+    /// The node's description in a message about its missing `nodeid`.
+    pub fn label_without_id(&self) -> String {
+        match &self.name {
+            Some(name) => format!("node \"{name}\""),
+            None => format!("the node on line {}", self.at.line),
+        }
     }
 }
 
@@ -103,12 +129,7 @@ fn fill(node: &mut Node, section: &Section) {
         let key = entry.key.as_str();
         let link = key.strip_prefix("ring").and_then(|rest| rest.strip_suffix("_addr"));
         match (key, link.and_then(|link| link.parse::<usize>().ok())) {
-            ("nodeid", _) => {
-                let id = parse_int(&entry.value).and_then(|id| u32::try_from(id).ok());
-                node.id_is_wrong = id.is_none();
-                node.zero_id = (id == Some(0)).then(|| entry.at.clone());
-                node.id = id.filter(|id| *id != 0).map(|id| (id, entry.at.clone()));
-            }
+            ("nodeid", _) => node.id_setting = id_setting(entry),
             ("quorum_votes", _) => node.votes = entry.value.parse().ok(),
             ("name", _) if !entry.value.is_empty() => node.name = Some(entry.value.clone()),
             (_, Some(link)) if link < LINKS_MAX => {
@@ -119,9 +140,12 @@ fn fill(node: &mut Node, section: &Section) {
     }
 }
 
-/// The node id that is derived from an address.
-pub fn id_of(address: Ipv4Addr, clear_high_bit: bool) -> u32 {
-    u32::from(address) & if clear_high_bit { 0x7fff_ffff } else { u32::MAX }
+fn id_setting(entry: &Entry) -> IdSetting {
+    match parse_int(&entry.value).map(u32::try_from) {
+        Some(Ok(0)) => IdSetting::Zero(entry.at.clone()),
+        Some(Ok(id)) => IdSetting::Valid(id, entry.at.clone()),
+        Some(Err(_)) | None => IdSetting::Invalid,
+    }
 }
 
 /// The address of the node at index `local` on a link, and its peers there.
@@ -130,12 +154,4 @@ pub fn endpoints(nodes: &[Node], local: usize, ids: &[NodeId], link: usize) -> O
     let peers = nodes.iter().zip(ids).enumerate().filter(|(index, _)| *index != local);
     let peers = peers.filter_map(|(_, (node, id))| Some(Peer { node: *id, host: host(node)? }));
     Some((host(&nodes[local])?, peers.collect()))
-}
-
-/// The node ids, configured or derived, in the order of the nodelist.
-pub fn effective_ids(nodes: &[Node], root: &Section) -> Vec<NodeId> {
-    let clear = totem::clears_high_bit(root);
-    // A node without an id has already been reported. It gets a placeholder, so that it still counts as a node.
-    let unknown = |n: usize| u32::MAX - n as u32;
-    nodes.iter().enumerate().map(|(n, node)| NodeId(node.effective_id(clear).unwrap_or(unknown(n)))).collect()
 }

@@ -46,6 +46,7 @@ pub fn frame_size(root: &Section, transport: TransportKind, problems: &mut Probl
 pub fn node_config(
     root: &Section,
     transport: TransportKind,
+    frame_size: u32,
     node: NodeId,
     nodes: Vec<NodeId>,
     own: &EvensongSection,
@@ -60,7 +61,7 @@ pub fn node_config(
         discovery: legacy::applies(root),
         last_ring_seq: 0,
         inherited: Default::default(),
-        frame_size: frame_size(root, transport, &mut Problems::default()),
+        frame_size,
         data_path: match transport {
             TransportKind::Udpu => DataPath::Unicast,
             TransportKind::Udp => DataPath::Multicast,
