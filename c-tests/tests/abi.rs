@@ -150,7 +150,7 @@ fn each_function_of_a_library_with_a_development_link_has_a_manual_page() {
             // Some legacy headers rename `evs_initialize` to `evs_initialize_2009_04`, which has no page of its own.
             let function = function.replace("evs_initialize_2009_04", "evs_initialize");
             let page = fs::read_to_string(stage::usr().join(format!("share/man/man3/{function}.3")));
-            // `tools/headers` generates the pages.
+            // `tools/stage` renders the pages from the headers.
             assert!(page.is_ok_and(|page| page.contains(&format!("{function}("))), "{function} has no manual page");
         }
     }

@@ -19,7 +19,7 @@ fn the_examples_run() {
 
 /// C code that declares a variable of each `struct` or `enum` type ending in `_t` that a library's manual pages name.
 fn variables(prefix: &str) -> String {
-    let pages = fs::read_dir(stage::root().join("man/man3")).expect("the pages").flatten();
+    let pages = fs::read_dir(stage::usr().join("share/man/man3")).expect("the pages").flatten();
     let pages = pages.filter(|page| page.file_name().to_string_lossy().starts_with(prefix));
     let text = String::from_iter(pages.map(|page| fs::read_to_string(page.path()).expect("a page")));
     let words = Vec::from_iter(

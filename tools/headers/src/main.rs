@@ -1,6 +1,5 @@
 //! Generates the C headers in `include` from the libraries' Rust sources, with cbindgen. The current headers go to
-//! `corosync`, `evensong` and `openais`. Those of each older upstream ABI go to their own directory under `legacy`. The
-//! `manual` module then derives the section 3 manual pages from the current headers.
+//! `corosync`, `evensong` and `openais`. Those of each older upstream ABI go to their own directory under `legacy`.
 //!
 //! Without arguments, the tool writes the files. With `--check`, it writes nothing and fails if a committed file is out
 //! of date; a test makes the same check.
@@ -8,7 +7,6 @@
 //! Some headers are written by hand instead: those that consist of inline C, such as `hdb.h`, and those that declare
 //! functions that no evensong library has.
 
-mod manual;
 mod saf;
 
 use std::path::{Path, PathBuf};
@@ -249,10 +247,6 @@ fn main() -> ExitCode {
             eprintln!("{}: {problem}", header.file);
             failed = true;
         }
-    }
-    if let Err(problem) = manual::bring_up_to_date(&root, check) {
-        eprintln!("{problem}");
-        failed = true;
     }
     ExitCode::from(u8::from(failed))
 }

@@ -1,4 +1,4 @@
-//! The committed headers and section 3 pages are what the libraries' sources produce.
+//! The committed headers are what the libraries' sources produce.
 
 use std::process::Command;
 

@@ -12,6 +12,7 @@ mod dist;
 mod foreign;
 mod lib32;
 mod libqb;
+mod man3;
 mod next_steps;
 mod notices;
 mod packages;

@@ -2,10 +2,10 @@
 //!
 //! Libraries come from the table `ffi/abi/libraries.tsv`, commands from `cmd/commands.tsv`, headers from `include/`,
 //! pkg-config files from `pkgconfig/`, manual pages from `man/`, the manual from `docs/` and `examples/`, and units
-//! and data files from `dist/`.
+//! and data files from `dist/`. The manual pages of section 3 are rendered from the headers.
 
 use crate::build::{Built, DAEMON, SENTINEL};
-use crate::{benchmarks, dist, libqb, notices, packages, put, Directories};
+use crate::{benchmarks, dist, libqb, man3, notices, packages, put, Directories};
 use clap::ValueEnum;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -176,6 +176,33 @@ pub fn everything(
     items.extend(manual(root)?);
     items.extend(licences(root, origin)?);
     push_tree_files(&mut items, root, generations)?;
+    items.extend(library_pages(root, origin)?);
+    Ok(items)
+}
+
+/// The manual pages of section 3. The build renders them, and an installation copies them from the staged tree.
+fn library_pages(root: &Path, origin: Origin<'_>) -> Result<Vec<Item>, String> {
+    let section = Path::new("man3");
+    let mut items = Vec::new();
+    match origin {
+        Origin::Build(_) => {
+            for (name, text) in man3::render(root)? {
+                items.push(Item::new(Place::Man, section.join(name), 0o644, Source::Bytes(text.into_bytes())));
+            }
+        }
+        Origin::Stage(directories) => {
+            let man = put::place(directories, Place::Man);
+            let staged = man.join(section);
+            for path in files_below(&staged)? {
+                if path.extension().is_some_and(|extension| extension == "3") {
+                    items.push(Item::new(Place::Man, below(&path, &man), 0o644, Source::File(path)));
+                }
+            }
+            if items.is_empty() {
+                return Err(format!("{} has no manual pages: run make", staged.display()));
+            }
+        }
+    }
     Ok(items)
 }
 
@@ -244,7 +271,8 @@ fn push_daemon(items: &mut Vec<Item>, program: PathBuf) {
     }
 }
 
-/// Adds the headers and manual pages, which are installed unchanged from the source tree.
+/// Adds the headers and the handwritten manual pages, which are installed unchanged from the source tree. A header that
+/// is a symbolic link there is installed as a regular file.
 fn push_tree_files(items: &mut Vec<Item>, root: &Path, generations: Generations) -> Result<(), String> {
     let include = root.join("include");
     for path in files_below(&include)? {
