@@ -18,7 +18,7 @@ sources() {
 	if [ -e .git ]; then
 		git ls-files -z --cached --others --exclude-standard
 	else
-		find . \( -name target -o -name corpus \) -prune -o -type f -print0
+		find . \( -name target -o -name corpus \) -prune -o \( -type f -o -type l \) -print0
 	fi
 }
 

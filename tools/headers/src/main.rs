@@ -1,5 +1,6 @@
 //! Generates the C headers in `include` from the libraries' Rust sources, with cbindgen. The current headers go to
 //! `corosync`, `evensong` and `openais`. Those of each older upstream ABI go to their own directory under `legacy`.
+//! Identical headers are stored once, as the module `store` describes.
 //!
 //! Without arguments, the tool writes the files. With `--check`, it writes nothing and fails if a committed file is out
 //! of date; a test makes the same check.
@@ -8,11 +9,12 @@
 //! functions that no evensong library has.
 
 mod saf;
+mod store;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-const REMEDY: &str = "run cargo run -p evensong-headers";
+use store::{Generated, Mode};
 
 /// One header: its path below `include`, its cbindgen configuration, and the Rust files that it is generated from.
 struct Header {
@@ -97,6 +99,7 @@ const CPG2: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/shared/src/opena
 const SAAIS: &[&str] = &["ffi/types/src/saais.rs"];
 const SAAIS_CONFIG: &str = "ffi/types/cbindgen-saais.toml";
 
+/// The current headers come first, so that they are regular files even where a legacy header has the same text.
 const HEADERS: &[Header] = &[
     header("corosync/corotypes.h", "ffi/types/cbindgen-corotypes.toml", COROTYPES),
     header("corosync/corodefs.h", "ffi/types/cbindgen-corodefs.toml", &["ffi/types/src/corodefs.rs"]),
@@ -239,16 +242,19 @@ const HEADERS: &[Header] = &[
 ];
 
 fn main() -> ExitCode {
-    let check = std::env::args().nth(1).is_some_and(|argument| argument == "--check");
+    let mode = match std::env::args().nth(1).as_deref() {
+        Some("--check") => Mode::Check,
+        _ => Mode::Write,
+    };
     let root = root();
-    let mut failed = saf::bring_up_to_date(&root, check).inspect_err(|problem| eprintln!("{problem}")).is_err();
-    for header in HEADERS {
-        if let Err(problem) = bring_up_to_date(&root, header, check) {
-            eprintln!("{}: {problem}", header.file);
-            failed = true;
-        }
+    let problems = match generate_all(&root) {
+        Ok(headers) => store::bring_up_to_date(&root.join("include"), &headers, mode),
+        Err(problem) => vec![problem],
+    };
+    for problem in &problems {
+        eprintln!("{problem}");
     }
-    ExitCode::from(u8::from(failed))
+    ExitCode::from(u8::from(!problems.is_empty()))
 }
 
 /// The source tree this tool was built from.
@@ -256,22 +262,13 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-fn bring_up_to_date(root: &Path, header: &Header, check: bool) -> Result<(), String> {
-    update_file(&root.join("include").join(header.file), &generate(root, header)?, check)
-}
-
-fn update_file(path: &Path, text: &str, check: bool) -> Result<(), String> {
-    let committed = std::fs::read_to_string(path).unwrap_or_default();
-    if committed == text {
-        return Ok(());
+fn generate_all(root: &Path) -> Result<Vec<Generated>, String> {
+    let mut headers = saf::generate_all(root)?;
+    for header in HEADERS {
+        let text = generate(root, header).map_err(|problem| format!("{}: {problem}", header.file))?;
+        headers.push(Generated { file: header.file.into(), text });
     }
-    if check {
-        return Err(format!("differs from the sources; {REMEDY}"));
-    }
-    if let Some(directory) = path.parent() {
-        std::fs::create_dir_all(directory).map_err(|error| error.to_string())?;
-    }
-    std::fs::write(path, text).map_err(|error| error.to_string())
+    Ok(headers)
 }
 
 fn generate(root: &Path, header: &Header) -> Result<String, String> {
@@ -287,16 +284,4 @@ fn render(root: &Path, config: cbindgen::Config, sources: &[impl AsRef<Path>]) -
     let mut text = Vec::new();
     bindings.write(&mut text);
     String::from_utf8(text).map_err(|error| error.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn committed_headers_match_the_sources() {
-        for header in HEADERS {
-            assert_eq!(bring_up_to_date(&root(), header, true), Ok(()), "{}", header.file);
-        }
-    }
 }

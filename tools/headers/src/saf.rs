@@ -3,7 +3,8 @@
 
 use std::path::Path;
 
-use crate::{render, update_file, SAAIS, SAAIS_CONFIG};
+use crate::store::Generated;
+use crate::{render, SAAIS, SAAIS_CONFIG};
 
 /// A string to find in a generated header, and its replacement.
 type Edit = (&'static str, &'static str);
@@ -17,6 +18,9 @@ enum Generation {
 }
 use Generation::{June2005, V0_7, V0_80, V1};
 
+/// The current directory comes last, so that its headers are links to identical legacy ones, and never the reverse. With
+/// `-isystem`, GCC replaces the path of a link by that of its target if that is shorter, and looks there for the
+/// `"saAis.h"` that the header includes. A legacy program would then get the current error codes.
 const DIRECTORIES: [(&str, Generation); 5] = [
     ("legacy/openais-2005", June2005),
     ("legacy/openais-0.74/openais", V0_7),
@@ -93,8 +97,9 @@ const AMF_TYPES: &[&str] = &[
 const RESULTS: &str = "Unless noted otherwise, functions return SA_AIS_OK on success, SA_AIS_ERR_BAD_HANDLE for an
  * invalid handle, and SA_AIS_ERR_INVALID_PARAM for an invalid argument.";
 
-/// Writes the headers; with `check`, fails if one differs.
-pub fn bring_up_to_date(root: &Path, check: bool) -> Result<(), String> {
+/// The headers of all generations.
+pub fn generate_all(root: &Path) -> Result<Vec<Generated>, String> {
+    let mut generated = Vec::new();
     let ais = render(root, cbindgen::Config::from_file(root.join(SAAIS_CONFIG))?, SAAIS)?;
     for (directory, generation) in DIRECTORIES {
         let mut headers = vec![("Ais", ais.clone())];
@@ -102,16 +107,15 @@ pub fn bring_up_to_date(root: &Path, check: bool) -> Result<(), String> {
             headers.push((name, service(root, name, title, generation)?));
         }
         for (name, text) in headers {
-            let file = format!("include/{directory}/sa{name}.h");
+            let file = format!("{directory}/sa{name}.h");
             let edited = edits(name, generation).iter().try_fold(text, |text, (from, to)| {
                 text.contains(from).then(|| text.replace(from, to)).ok_or(format!("{from:?} not found"))
             });
-            edited
-                .and_then(|text| update_file(&root.join(&file), &text, check))
-                .map_err(|problem| format!("{file}: {problem}"))?;
+            let text = edited.map_err(|problem| format!("{file}: {problem}"))?;
+            generated.push(Generated { file: file.into(), text });
         }
     }
-    Ok(())
+    Ok(generated)
 }
 
 fn edits(name: &str, generation: Generation) -> &'static [Edit] {
@@ -158,12 +162,4 @@ fn service(root: &Path, name: &str, title: &str, generation: Generation) -> Resu
     // Remove the leading underscore that ignored parameters have in Rust.
     let marks_unused = |at: usize| text[..at].ends_with([' ', '*']) && text[at + 1..].starts_with(char::is_lowercase);
     Ok(text.char_indices().filter(|&(at, c)| c != '_' || !marks_unused(at)).map(|(_, c)| c).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn committed_headers_are_current() {
-        assert_eq!(super::bring_up_to_date(&crate::root(), true), Ok(()));
-    }
 }
