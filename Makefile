@@ -1,5 +1,5 @@
 # The targets for building, trying and installing evensong. The others are in make/, in one file for each topic.
-# `make help` lists them all.
+# `make help` shows those that a user needs, and `make help-all` lists them all.
 
 CARGO         ?= cargo
 CARGO_PROFILE ?= release
@@ -16,27 +16,32 @@ COMMIT  = $(if $(wildcard .git),$(shell $(GIT) rev-parse --short=12 HEAD 2>/dev/
 DIRTY   = $(if $(shell $(GIT) status --porcelain --untracked-files=no 2>/dev/null),.dirty)
 WITH_COMMIT = $(if $(filter undefined,$(origin EVENSONG_COMMIT)),$(COMMIT:%=EVENSONG_COMMIT=%))
 
-.PHONY: all help stage demo check check-tests experiments clean
+.PHONY: all help help-all stage demo check check-tests experiments clean
 
 all: stage
 
-help::
+help:
 	@echo 'Getting started:'
-	@echo '  make               build everything into $(STAGE)/usr (the same as make stage)'
-	@echo '                     (CARGO_PROFILE=packaged: with line tables for debuggers and profilers)'
+	@echo '  make               build everything into $(STAGE)/usr (the same as make all or make stage)'
 	@echo '  make demo          run three nodes on this host, without root: throughput, a crash, the status'
 	@echo '                     (10 s once built)'
 	@echo '  make check         run the unit and golden-frame tests; no root, about a minute once built'
 	@echo '  make install       install (DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR)'
 	@echo '                     (GENERATIONS=current: without the libraries of openais and corosync 1 and 2)'
-	@echo '  make experiments   measure whether send workers, zero-copy, a tuned memcpy and a priority boost help;'
-	@echo '                     no root, under two minutes once built'
-	@echo '  make test          run the whole test suite, and list the skipped tests; multi-node tests need root'
-	@echo '                     (COROSYNC=1: install corosync, and fail if the comparisons with it cannot run)'
-	@echo '                     (TEST_ARGS="--test NAME": only what cargo test selects with these arguments)'
-	@echo '  make bench         measure throughput and latency, beside corosync if it is installed; about two minutes'
-	@echo '                     (BENCH_ARGS=--full for the long run, BENCH_ARGS=--help for all options)'
+	@echo '  make uninstall     remove what make install put there (same variables)'
+	@echo '  make deb           build the Debian packages into target/deb'
+	@echo '  make rpm           build the RPM packages into target/rpm'
+	@echo '  make test          run the whole test suite; multi-node tests need root'
+	@echo '  make bench         measure throughput and latency, beside corosync if it is installed'
+	@echo '                     (about two minutes; BENCH_ARGS=--full for the long run, --help for all options)'
+	@echo '  make experiments   measure whether send workers, zero-copy, a tuned memcpy and a priority boost'
+	@echo '                     help; no root, under two minutes once built'
 	@echo '  make clean         remove everything that was built'
+	@echo '  make help          show these targets'
+	@echo '  make help-all      list all targets and their options'
+
+# Each file in make/ adds a section.
+help-all:: help
 
 stage:
 	@$(WITH_COMMIT) $(CARGO) run -q -p evensong-stage -- stage --generations '$(GENERATIONS)' --profile '$(CARGO_PROFILE)'

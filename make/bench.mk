@@ -2,7 +2,7 @@
 
 .PHONY: bench bench-check bench-publish bench-docs
 
-help::
+help-all::
 	@echo
 	@echo 'Published benchmark results:'
 	@echo '  make bench-check   a short benchmark that fails if it cannot compare with corosync'

@@ -18,7 +18,7 @@ gate = $(1) EVENSONG_REQUIRE_ALL=1 GATE_SETTINGS="$(foreach name,$(GATE_VARIABLE
 
 .PHONY: verify verify-platforms soak soak-sweeps soak-random
 
-help::
+help-all::
 	@echo
 	@echo 'Before a release:'
 	@echo '  make verify        the checks that are too long for CI, in about an hour; needs root, and can be resumed'

@@ -25,13 +25,15 @@ report_inherited = $(foreach name,$(1),$(if $(and $(filter environment,$(origin 
 
 .PHONY: deps need lib32 install install-lib32 uninstall
 
-help::
+help-all::
 	@echo
 	@echo 'Building and installing:'
 	@echo '  make deps          install missing Debian packages (COROSYNC=1 or ORIGINAL=1: also corosync and pacemaker)'
+	@echo '  make need          the same, but silent if nothing is missing'
+	@echo '  make stage CARGO_PROFILE=packaged'
+	@echo '                     build everything with line tables for debuggers and profilers'
 	@echo '  make lib32         build the 32-bit x86 shared libraries into $(STAGE)/usr/lib32'
 	@echo '  make install-lib32 install what make lib32 built (DESTDIR PREFIX LIB32DIR INCLUDEDIR)'
-	@echo '  make uninstall     remove what make install put there (same variables)'
 
 deps:
 	@sh tools/deps.sh $(if $(COROSYNC),--corosync)

@@ -8,7 +8,7 @@ SCHEDULES ?= 30
 
 .PHONY: lab-contract lab-scenarios lab-compare lab-self-check lab-slow lab-frontier lab-narrow
 
-help::
+help-all::
 	@echo
 	@echo 'The membership contract on real daemons (needs root):'
 	@echo '  make lab-contract  the scenario files, without the comparison with corosync'

@@ -7,12 +7,11 @@ ARCHES    ?= aarch64 s390x
 .PHONY: deb dist rpm test-packages test-cts test-vm test-rpm test-emulated test-lib32 test-without-corosync \
         test-container watchdog
 
-help::
+help-all::
 	@echo
 	@echo 'Packages and other platforms:'
-	@echo '  make deb           build the Debian packages into target/deb'
 	@echo '  make dist          write a source archive with all crates into target/dist, for offline package builds'
-	@echo '  make rpm           build the RPM packages from that archive into target/rpm'
+	@echo '                     (make rpm builds from it)'
 	@echo '  make test-packages switch a pcs cluster to the packages and back, in containers; needs root'
 	@echo '                     (RELEASES, SCENARIOS)'
 	@echo '  make test-cts      the cts-lab of Pacemaker on the packages, in containers; needs root'

@@ -23,7 +23,7 @@ CAMPAIGN_STATE   ?= target/campaign.json
 
 .PHONY: campaign sim sim-check sim-contract sim-failover sim-relay sim-large sim-hashes mutations quorum-search
 
-help::
+help-all::
 	@echo
 	@echo 'The simulator:'
 	@echo '  make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'

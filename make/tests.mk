@@ -63,7 +63,21 @@ SIM_LOG  := target/sim-check.log
         test-unprivileged test-upgrade test-slow test-loaded test-stack test-failures test-replica \
         abi compare loom fuzz deny
 
-help::
+help-all::
+	@echo
+	@echo 'The test suite and its parts:'
+	@echo '  make test          run the whole test suite, and list the skipped tests'
+	@echo '                     (COROSYNC=1: install corosync, and fail if the comparisons with it cannot run)'
+	@echo '                     (TEST_ARGS="--test NAME": only what cargo test selects with these arguments)'
+	@echo '  make test-selected the tests that TEST_ARGS selects, without the list of skipped tests'
+	@echo '  make test-parallel test-foreground and test-sim at the same time; make test then runs test-timed'
+	@echo '  make test-foreground'
+	@echo '                     check, test-unit-rest and test-system'
+	@echo '  make check-tests   the same as make check'
+	@echo '  make test-unit-rest'
+	@echo '                     the unit tests that make check leaves out, and the examples in the documentation'
+	@echo '  make test-system   the system tests that do not measure time (TEST_THREADS=6)'
+	@echo '  make test-sim      sim-check at idle priority, with its output in $(SIM_LOG)'
 	@echo
 	@echo 'Selected tests:'
 	@echo '  make abi           only the tests of symbols, headers and layouts'
