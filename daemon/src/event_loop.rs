@@ -269,12 +269,11 @@ impl<S: Environment> EventLoop<S> {
 
         // An interrupted pass has taken as long as the loop may go without a poll.
         let is_poll_due = self.poll_schedule.on_iteration(now.system) || self.active.is_pass_interrupted();
-        if has_worked && !is_poll_due {
+        if is_poll_due {
+            self.poll_descriptors(Some(Duration::ZERO))?;
             return Ok(());
         }
-        self.poll_schedule.restart();
         if has_worked {
-            self.poll_descriptors(Some(Duration::ZERO))?;
             return Ok(());
         }
         self.wait_for_work()
@@ -521,6 +520,7 @@ impl<S: Environment> EventLoop<S> {
         let mut buffer = [EpollEvent::empty(); EVENTS_MAX];
         let count = self.wait_for_events(&mut buffer, wait)?;
         let events = &buffer[..count];
+        self.poll_schedule.restart();
 
         if let Some(network) = &mut self.network {
             // A full buffer may have left out an event of the transport.

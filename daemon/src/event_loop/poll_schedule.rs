@@ -29,7 +29,7 @@ impl PollSchedule {
         self.iterations >= ITERATIONS_MAX || began.saturating_duration_since(first_began) >= INTERVAL_MAX
     }
 
-    /// Starts the count again, because the loop polls, spins or sleeps.
+    /// Starts the count again, because the loop has polled. A spin that finds work at once has not.
     #[inline]
     pub fn restart(&mut self) {
         *self = PollSchedule::default();
