@@ -9,7 +9,8 @@
 //! `Node` only routes between its parts: `Flow` admits requests, `Multicast` carries cpg and evs messages, `Control`
 //! runs the other services, and `ServiceSync` synchronizes them after a membership change. This file follows a message:
 //! first the inputs, then the requests on their way to the ring, and then the ring's events on their way to the
-//! services. `queries` has the calls that change nothing, and `simulated` those that only the simulator makes.
+//! services. `quorum` connects votequorum with membership,
+//! `queries` has the calls that change nothing, and `simulated` those that only the simulator makes.
 
 mod budget;
 mod control;
@@ -18,6 +19,7 @@ mod monitor;
 mod multicast;
 mod negotiation;
 mod queries;
+mod quorum;
 mod service_sync;
 mod shared;
 #[cfg(any(feature = "mutation", feature = "simulated"))]
@@ -53,7 +55,7 @@ use crate::output::{Output, SessionStep};
 use crate::ring::{Delivery, Event, SyncWait};
 use crate::run::Run;
 use crate::service::context::ControlService;
-use crate::service::votequorum::{self, Votequorum};
+use crate::service::votequorum::Votequorum;
 use crate::service::{capability, cpg, evs, registry, Message};
 use crate::stats;
 use crate::submit::{Admission, Burst, Decision, Source, Submission, Wait};
@@ -161,7 +163,13 @@ impl Node {
         self.begin_call(now);
         match submission {
             Submission::Request(request, source) => self.submit_request(client, request, source),
-            Submission::Burst(burst, source) => self.submit_burst(client, burst, source),
+            Submission::Burst(burst, source) => {
+                if self.shared.ring.builds_frames() {
+                    self.queue_burst(client, burst, source)
+                } else {
+                    self.deliver_burst(client, burst, source)
+                }
+            }
         }
     }
 
@@ -232,7 +240,7 @@ impl Node {
     }
 
     fn on_packets(&mut self, run: &Run) {
-        self.monitor().check();
+        self.monitor().log_faults();
         // The token may be among these frames. Queue any pending backpressure message first, so that it can leave
         // during that visit.
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
@@ -259,7 +267,7 @@ impl Node {
     /// with a token that the ring's timer releases.
     fn tick(&mut self) {
         self.shared.budget.tick(self.shared.now);
-        self.monitor().check();
+        self.monitor().log_faults();
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
         self.tick_ring();
         self.sync.tick(&mut self.shared);
@@ -331,43 +339,72 @@ impl Node {
         Admission { executed: 1, decision }
     }
 
-    /// Executes as many messages of a burst as flow control admits. A node with peers queues each message as it is
-    /// admitted. A node that is alone first admits them all, and then delivers them together.
+    /// Puts a burst's messages into frames, as far as flow control admits them. Each is queued at once, because the
+    /// next admission depends on the free space that it leaves in the send queue.
     #[inline]
-    fn submit_burst(&mut self, client: ClientId, burst: Burst<'_>, source: &mut impl Source) -> Admission {
-        let builds_frames = self.shared.ring.builds_frames();
+    fn queue_burst(&mut self, client: ClientId, burst: Burst<'_>, source: &mut impl Source) -> Admission {
         let mut admission = Admission { executed: 0, decision: Decision::Accept };
         for &len in burst.lens {
-            // This request owns no memory, so skip the cost of calling its destructor.
-            let request = ManuallyDrop::new(burst.request(len));
-            admission.decision = self.admit(client, &request, source);
-            if admission.decision != Decision::Accept {
+            let is_admitted = self.admit_from_burst(client, &burst, len, &mut admission, source);
+            if !is_admitted {
                 break;
             }
-            // All messages of a burst have the same recipients, so the source commits only once.
-            if admission.executed == 0 {
-                let is_committed = self.commit(client, &request, source);
-                if !is_committed {
-                    break;
-                }
+            self.queue_from_burst(&burst, client, len, source);
+        }
+        admission
+    }
+
+    /// On a ring of one that builds no frames, delivers the admitted messages of a burst together, straight from the
+    /// client's memory.
+    #[inline]
+    fn deliver_burst(&mut self, client: ClientId, burst: Burst<'_>, source: &mut impl Source) -> Admission {
+        let mut admission = Admission { executed: 0, decision: Decision::Accept };
+        for &len in burst.lens {
+            let is_admitted = self.admit_from_burst(client, &burst, len, &mut admission, source);
+            if !is_admitted {
+                break;
             }
-            admission.executed += 1;
-            if builds_frames {
-                // The next admission depends on the free space that this message leaves in the send queue.
+        }
+        if admission.executed == 0 {
+            return admission;
+        }
+        let admitted = Burst { lens: &burst.lens[..admission.executed], ..burst };
+        let is_delivered = self.multicast.deliver_burst(client, admitted, &mut self.shared);
+        if !is_delivered {
+            // Earlier messages are still queued, or one of these would be dropped, so each takes the ordinary path.
+            for &len in admitted.lens {
                 self.queue_from_burst(&burst, client, len, source);
             }
         }
+        admission
+    }
 
-        if !builds_frames && admission.executed > 0 {
-            let admitted = Burst { lens: &burst.lens[..admission.executed], ..burst };
-            let is_delivered = self.multicast.deliver_burst(client, admitted, &mut self.shared);
-            if !is_delivered {
-                for &len in admitted.lens {
-                    self.queue_from_burst(&burst, client, len, source);
-                }
+    /// Asks flow control about a burst's next message, which has `len` bytes, and adds the answer to `admission`.
+    /// Returns whether the message is to be executed.
+    #[inline(always)]
+    fn admit_from_burst(
+        &mut self,
+        client: ClientId,
+        burst: &Burst<'_>,
+        len: u32,
+        admission: &mut Admission,
+        source: &mut impl Source,
+    ) -> bool {
+        // This request owns no memory, so skip the cost of calling its destructor.
+        let request = ManuallyDrop::new(burst.request(len));
+        admission.decision = self.admit(client, &request, source);
+        if admission.decision != Decision::Accept {
+            return false;
+        }
+        // All messages of a burst have the same recipients, so the source commits only once.
+        if admission.executed == 0 {
+            let is_committed = self.commit(client, &request, source);
+            if !is_committed {
+                return false;
             }
         }
-        admission
+        admission.executed += 1;
+        true
     }
 
     /// Asks flow control whether a request may be executed now.
@@ -406,7 +443,7 @@ impl Node {
             return;
         }
         // Statistics are computed only when a client reads them.
-        self.monitor().check();
+        self.monitor().log_faults();
         if let ControlRequest::Cmap(request) = &request {
             if let Some(prefix) = statistics::keys_read_by(request) {
                 self.update_health_keys(prefix);
@@ -492,7 +529,7 @@ impl Node {
     #[inline]
     fn deliver(&mut self, delivery: &Delivery) {
         let Delivery { origin, order, .. } = *delivery;
-        let Some(found) = self.shared.ring.found(delivery) else { return };
+        let Some(found) = self.shared.ring.message_bytes(delivery) else { return };
         let payload = self.multicast.frames.hold(found);
         self.flow.on_message(|| self.shared.negotiation.supports(origin, capability::BACKPRESSURE));
 
@@ -600,55 +637,9 @@ impl Node {
         let progress = self.sync.advance(&mut self.multicast.cpg, &mut self.control, &mut self.flow, &mut self.shared);
         if progress == Progress::Completed {
             self.update_quorum_rule();
-            self.monitor().check();
+            self.monitor().log_faults();
         }
         progress != Progress::None
-    }
-}
-
-/// Between votequorum, which counts the votes, and membership, which can suspend a node's quorum while other nodes may
-/// be quorate without it. Neither knows the other, so the node passes their changes on.
-impl Node {
-    /// Tells membership which sets of nodes can be quorate.
-    fn update_quorum_rule(&mut self) {
-        let rule = self.control.registry.instance::<Votequorum>().quorum_rule(&self.shared.config);
-        self.shared.ring.set_quorum_rule(rule);
-    }
-
-    /// During synchronization the votes are incomplete. Its end updates the rule.
-    fn update_quorum_rule_unless_syncing(&mut self) {
-        if !self.shared.ring.is_synchronizing() {
-            self.update_quorum_rule();
-        }
-    }
-
-    /// If a delivered message was one of votequorum, tells membership what it has changed.
-    fn follow_votes(&mut self, incoming: &Incoming<'_>) {
-        if incoming.service != votequorum::wire::SERVICE {
-            return;
-        }
-        if let Some(ring) = self.control.registry.instance_mut::<Votequorum>().take_ended_withholding() {
-            self.shared.ring.membership_mut().end_withholding(ring);
-            self.follow_suspension();
-        }
-        self.update_quorum_rule_unless_syncing();
-    }
-
-    /// Tells votequorum when membership starts or stops suspending this node's quorum.
-    #[inline]
-    fn follow_suspension(&mut self) {
-        let ring = &self.shared.ring;
-        // Stay suspended until the services have seen the new ring, or the old ring's quorum would briefly return.
-        let awaits_services = self.is_suspended && ring.is_installing();
-        let suspends = ring.membership().suspends_quorum() || awaits_services;
-        if suspends == self.is_suspended {
-            return;
-        }
-        self.is_suspended = suspends;
-        self.control.call(&mut self.shared, |registry, context| {
-            registry.instance_mut::<Votequorum>().suspend(suspends, context);
-        });
-        self.update_quorum_rule();
     }
 }
 
@@ -694,9 +685,7 @@ impl Node {
 
     /// The time since the ring last made progress.
     pub fn since_progress(&mut self) -> Span {
-        let mut monitor = self.monitor();
-        monitor.check();
-        monitor.since_progress()
+        self.monitor().since_progress()
     }
 
     /// Asserts all invariants, for tests and the simulator.

@@ -13,6 +13,13 @@
 //!  '-- a descriptor or a timer <-- deactivate the clients and sleep in epoll
 //! ```
 //!
+//! Two details are not in the picture. Just before it handles a received token, the loop serves the clients again, so
+//! that their latest messages leave with it. And while clients are sending and the token is on its way, the sleep is
+//! only a [`NAP`], during which they stay active.
+//!
+//! Waking a client is expensive, so the IPC server *defers* the wake-up of a client that receives a stream of messages.
+//! Only a running loop can send it later, so the loop sends all deferred wake-ups before any sleep.
+//!
 //! A small type makes each decision on the way:
 //!
 //! | type | decides |
@@ -305,7 +312,8 @@ impl<S: Environment> EventLoop<S> {
 
         let had_frames = self.receive_frames();
 
-        // A tick counts as work, because it may free space in the queue of messages that wait for the token.
+        // A frame may have cancelled a timer that was due. One that the frames have just set waits for the next
+        // iteration. A tick counts as work, because it may free space in the queue of messages that wait for the token.
         let has_ticked = was_tick_due && self.is_tick_due(now);
         if has_ticked {
             self.input(Input::Tick);
@@ -432,7 +440,7 @@ impl<S: Environment> EventLoop<S> {
     /// A spin can gain only if a client may send, has a CPU to do so, and its message would leave at once. A token that
     /// is at another node takes longer than a spin to return, and other processes may need the CPU meanwhile.
     fn is_spin_worthwhile(&mut self) -> bool {
-        self.has_unblocked_client() && self.node.has_token() && !self.neighbour.shares_cpu_with_client()
+        self.has_unblocked_client() && self.node.sends_at_once() && !self.neighbour.shares_cpu_with_client()
     }
 
     /// Spins for the [`SpinTime`], or longer while wake-ups of clients are deferred. Returns true if there is work.
@@ -476,9 +484,9 @@ impl<S: Environment> EventLoop<S> {
             return Ok(());
         }
 
-        self.deactivate_clients();
-        if self.has_unblocked_client() {
-            // A request has arrived just before its client could be deactivated, and no wake-up will announce it.
+        let has_new_request = self.deactivate_clients();
+        if has_new_request {
+            // The request has arrived just before its client could be deactivated, so no wake-up will announce it.
             self.poll_descriptors(Some(Duration::ZERO))?;
             return Ok(());
         }

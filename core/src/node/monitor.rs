@@ -45,7 +45,7 @@ pub struct Monitor<'a> {
 impl Monitor<'_> {
     /// Logs lasting faults, and their end.
     #[inline]
-    pub fn check(&mut self) {
+    pub fn log_faults(&mut self) {
         let (now, grace, progress) =
             (self.now, membership_change_time(&self.config.totem), self.ring.progress(self.now));
         let interrupted = progress.is_none_or(|visit| is_overdue(visit, &self.config.totem, now));
@@ -72,7 +72,7 @@ impl Monitor<'_> {
 
     /// Checks, and returns all current faults, which include the services' `refusals`.
     pub fn report(&mut self, refusals: Vec<Refusal>) -> Report {
-        self.check();
+        self.log_faults();
         Report {
             delivery: match &self.state.interrupted {
                 alarm if alarm.is_raised() => Delivery::Stalled,

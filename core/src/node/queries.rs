@@ -68,8 +68,8 @@ impl Node {
     }
 
     /// Whether a new message would leave at once, because this node holds the token or is alone.
-    pub fn has_token(&self) -> bool {
-        self.shared.ring.has_token()
+    pub fn sends_at_once(&self) -> bool {
+        self.shared.ring.sends_at_once()
     }
 
     /// Whether new messages will leave soon but not at once: the token is on its way, or waits here for more messages.

@@ -23,7 +23,7 @@ pub enum Sender {
 /// Counts the messages that are wholly or partly unsent, and adds this number of SA Forum `events`.
 pub fn count(ring: &mut Ring<Message>, events: usize) -> BTreeMap<Sender, u64> {
     let mut counts = BTreeMap::from_iter((events > 0).then_some((Sender::Publisher, events as u64)));
-    ring.visit_queued(|message| {
+    ring.for_each_queued(|message| {
         if let Some(sender) = sender_of(message) {
             *counts.entry(sender).or_default() += 1;
         }

@@ -327,7 +327,7 @@ impl TokenHold {
     }
 
     /// Whether the token is here and a new message would leave at once.
-    pub fn has_token(&self) -> bool {
+    pub fn sends_at_once(&self) -> bool {
         self.held.is_some() && !self.burst.lingers()
     }
 

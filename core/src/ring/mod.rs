@@ -4,7 +4,7 @@
 //! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. This file routes frames,
 //! timers and messages, and `visit` routes the regular token. A *visit* is one stay of the token at a node. `hold`
 //! explains when the token is held or resting, `deferral` when it is throttled, and `send_policy` explains light and
-//! heavy senders.
+//! heavy senders. `visit` defines the terms of ordering, such as *aru* and *stable*.
 //!
 //! Messages are opaque: values of type `M` on a ring of one, where they never leave the node, and bytes otherwise.
 
@@ -145,8 +145,9 @@ impl<M> Ring<M> {
 
     /// Applies a new configuration with the same node id.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) {
-        let chosen = self.env.reconfigure(config, now);
-        self.membership.reconfigure(chosen, &self.env);
+        // Timeouts also follow the size of the nodelist, and such a change is not worth a new ring.
+        let operator_chose_timeouts = self.env.reconfigure(config, now);
+        self.membership.reconfigure(operator_chose_timeouts, &self.env);
         self.membership.look_for_peers(&self.env);
         self.detector.reconfigure(&self.env);
         self.hold.reconfigure(&self.env);
@@ -668,7 +669,7 @@ impl<M> Ring<M> {
 
     /// The bytes of the message that was delivered last.
     #[inline]
-    pub fn found(&self, delivery: &Delivery) -> Option<Found<'_>> {
+    pub fn message_bytes(&self, delivery: &Delivery) -> Option<Found<'_>> {
         self.ordering.reassembler.found(delivery)
     }
 
@@ -716,20 +717,20 @@ impl<M> Ring<M> {
         self.takes_messages() && self.outbox.regular.has_room()
     }
 
-    /// Whether a rule is in effect; only the simulator disables any.
+    /// Whether a rule is in effect. A `Mutation` names a rule that the simulator can disable, to test its own checks.
     #[inline]
     pub fn obeys(&self, rule: Mutation) -> bool {
         self.env.rules.on(rule)
     }
 
-    /// Whether the token is here, so that a new message would leave at once.
-    pub fn has_token(&self) -> bool {
-        self.membership.is_singleton() || self.hold.has_token()
+    /// Whether a new message would leave at once: the token is here, and does not wait for the rest of a burst.
+    pub fn sends_at_once(&self) -> bool {
+        self.membership.is_singleton() || self.hold.sends_at_once()
     }
 
     /// Whether new messages will leave soon but not at once: the token is on its way, or waits here for more messages.
     pub fn awaits_token(&self) -> bool {
-        self.has_peers() && !self.hold.has_token() && !self.hold.is_idle()
+        self.has_peers() && !self.hold.sends_at_once() && !self.hold.is_idle()
     }
 
     /// Whether messages have to be put into frames.
@@ -762,9 +763,9 @@ impl<M> Ring<M> {
         Seq(self.ordering.originated())
     }
 
-    /// Passes each queued message, other than those of service synchronization, to `visit`.
-    pub fn visit_queued(&mut self, visit: impl FnMut(&[u8])) {
-        self.outbox.regular.visit_messages(visit);
+    /// Passes each queued message, other than those of service synchronization, to `inspect`.
+    pub fn for_each_queued(&mut self, inspect: impl FnMut(&[u8])) {
+        self.outbox.regular.visit_messages(inspect);
     }
 
     /// Makes [`Ring::is_confirmed`] wait for the messages that are queued now.

@@ -20,9 +20,9 @@
 //! A visit still produces its new frames before the token (T), because the token carries their last sequence number.
 //! [`send_token_first`] then changes the order in the output queue.
 //!
-//! Ordering needs no rule for this, since a frame counts as lost only when a second token has passed it. But the
-//! duration of a rotation now measures the load of the rotation before it. All members must know that, so the choice is
-//! a flag in the token.
+//! An overtaken frame is not lost, so ordering waits one visit before it requests or reports it ([`TokenPosition`]). And
+//! the duration of a rotation now measures the load of the rotation before it ([`RotationLog`]). All members must know
+//! both, so the choice to overlap is a flag in the token ([`Overlap`]).
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -78,40 +78,22 @@ pub fn send_token_first<T>(outputs: &mut VecDeque<T>, new_frames: Range<usize>) 
     from_new_frames.rotate_left(new_frames.len());
 }
 
-/// One node's part in the choice.
+/// Matches the duration of a rotation with the frames that have caused it.
 #[derive(Debug)]
-pub struct Overlap {
-    /// The flag when the token last left this node.
-    on: bool,
+pub struct RotationLog {
     /// The frames of the last rotation.
     frames: Frames,
     /// Where the token travelled in it.
     position: TokenPosition,
     /// How long it took, without holds and rests.
     busy: Span,
-    /// The rotations for which this node still wants visits to overlap.
-    wanted_for: u32,
-    /// The value to which this node wants to set the flag at this visit.
-    wish: Option<bool>,
 }
 
-impl Overlap {
+impl RotationLog {
     /// The state on a ring whose first frame follows `start`.
-    pub fn new(start: Seq) -> Overlap {
+    pub fn new(start: Seq) -> RotationLog {
         let frames = Frames { since: start, until: start };
-        Overlap {
-            on: false,
-            frames,
-            position: TokenPosition::BehindFrames,
-            busy: Span::ZERO,
-            wanted_for: 0,
-            wish: None,
-        }
-    }
-
-    /// Whether the latest visit overlaps.
-    pub fn is_on(&self) -> bool {
-        self.on
+        RotationLog { frames, position: TokenPosition::BehindFrames, busy: Span::ZERO }
     }
 
     /// Records a token with this `seq`, and returns the frames behind which it has waited. The first token that travels
@@ -131,13 +113,33 @@ impl Overlap {
     /// Overlapping rotations share their queues, so short and long ones alternate, and a short one makes the links seem
     /// much faster than they are. Such a rotation therefore counts with the mean of its time and the previous one's.
     pub fn even_out(&mut self, rotation: Rotation) -> Rotation {
-        let busy = rotation.took - rotation.hold - rotation.rested;
-        let previous = std::mem::replace(&mut self.busy, busy);
+        let waited = rotation.hold + rotation.rested;
+        let busy = rotation.took - waited;
+        let mean_busy = (busy + self.busy) / 2;
+        self.busy = busy;
         if !rotation.overlapped {
             return rotation;
         }
-        let took = rotation.took - busy + (busy + previous) / 2;
-        Rotation { took, ..rotation }
+        Rotation { took: rotation.took - busy + mean_busy, ..rotation }
+    }
+}
+
+/// One node's part in the choice to overlap. In each visit, [`Overlap::on_rotation`] first forms a wish from the
+/// rotation, if that could be measured, and [`Overlap::exchange`] then puts the wish into the token.
+#[derive(Debug, Default)]
+pub struct Overlap {
+    /// The flag when the token last left this node.
+    on: bool,
+    /// The rotations for which this node still wants visits to overlap.
+    wanted_for: u32,
+    /// The value to which this node wants to set the flag at this visit.
+    wish: Option<bool>,
+}
+
+impl Overlap {
+    /// Whether the latest visit overlaps.
+    pub fn is_on(&self) -> bool {
+        self.on
     }
 
     /// Records a measured rotation. Overlapping gains if it has several large visits.
@@ -188,10 +190,10 @@ mod tests {
 
     #[test]
     fn an_overtaking_token_measures_the_frames_of_the_rotation_before() {
-        let mut overlap = Overlap::new(Seq(0));
+        let mut log = RotationLog::new(Seq(0));
         let measured = [(10, false), (20, true), (30, true), (40, true), (50, false)].map(|(seq, overtakes)| {
             let position = if overtakes { TokenPosition::AheadOfFrames } else { TokenPosition::BehindFrames };
-            let frames = overlap.on_token(Seq(seq), position);
+            let frames = log.on_token(Seq(seq), position);
             frames.map(|frames| (frames.since.0, frames.until.0))
         });
         assert_eq!(measured, [Some((0, 10)), None, Some((10, 20)), Some((20, 30)), Some((40, 50))]);
@@ -199,15 +201,15 @@ mod tests {
 
     #[test]
     fn a_short_overlapping_rotation_does_not_pass_for_a_fast_link() {
-        let mut overlap = Overlap::new(Seq(0));
+        let mut log = RotationLog::new(Seq(0));
         let took = [(100, false), (10, true), (110, true), (6, true), (6, false)]
-            .map(|(ms, overlapped)| overlap.even_out(Rotation { overlapped, ..rotation(2, ms) }).took.as_millis());
+            .map(|(ms, overlapped)| log.even_out(Rotation { overlapped, ..rotation(2, ms) }).took.as_millis());
         assert_eq!(took, [100, 55, 60, 58, 6]);
     }
 
     #[test]
     fn overlapping_begins_with_two_large_visits_and_outlasts_a_short_lull() {
-        let (mut overlap, mut flag) = (Overlap::new(Seq(0)), false);
+        let (mut overlap, mut flag) = (Overlap::default(), false);
         let flags = [1, 2, 0, 3, 1, 1, 1, 1].map(|large_visits| {
             flag = visit(&mut overlap, flag, large_visits);
             flag
@@ -217,7 +219,7 @@ mod tests {
 
     #[test]
     fn a_slow_rotation_ends_overlapping_at_once() {
-        let mut overlap = Overlap::new(Seq(0));
+        let mut overlap = Overlap::default();
         assert!(visit(&mut overlap, false, 3));
         overlap.on_rotation(&rotation(3, 400));
         assert!(!overlap.exchange(true, true));
@@ -226,7 +228,7 @@ mod tests {
 
     #[test]
     fn a_member_follows_a_changed_flag_unless_it_cannot_overlap() {
-        let mut overlap = Overlap::new(Seq(0));
+        let mut overlap = Overlap::default();
         assert!(visit(&mut overlap, true, 0));
         assert!(!visit(&mut overlap, false, 3));
         assert!(!overlap.exchange(true, false));

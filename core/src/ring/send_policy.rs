@@ -16,7 +16,7 @@ use super::frame_size::FrameSize;
 use super::mutation::Mutation;
 use super::ordering::WINDOW;
 use super::outbox::Outbox;
-use super::overlap::{Frames, Overlap, TokenPosition};
+use super::overlap::{Frames, Overlap, RotationLog, TokenPosition};
 use super::relay::Relay;
 use crate::config::{ADAPTIVE_MAX, MAX_MESSAGES};
 use crate::seq::Seq;
@@ -95,6 +95,7 @@ pub struct SendPolicy {
     capacity: Option<u64>,
     relay: Relay,
     overlap: Overlap,
+    rotations: RotationLog,
     route: Route,
     /// The bytes per rotation above which some member loses frames: the lowest overflow limit of any member.
     limit: u64,
@@ -139,7 +140,8 @@ impl SendPolicy {
             path: Path::default(),
             capacity: None,
             relay: Relay::default(),
-            overlap: Overlap::new(env.rules.start()),
+            overlap: Overlap::default(),
+            rotations: RotationLog::new(env.rules.start()),
             route: Route::default(),
             limit: u64::MAX,
             load: RotationLoad::default(),
@@ -317,11 +319,11 @@ impl SendPolicy {
         env: &Env,
     ) -> Option<LoadedRotation> {
         let position = self.token_position(token, env);
-        let frames = self.overlap.on_token(token.seq, position);
+        let frames = self.rotations.on_token(token.seq, position);
         let mut rotation = rotation?;
         let took = rotation.took;
         rotation.overlapped = position == TokenPosition::AheadOfFrames;
-        rotation = self.overlap.even_out(rotation);
+        rotation = self.rotations.even_out(rotation);
         let frames = frames?;
 
         let count = frames.until.distance_from(frames.since).min(WINDOW);

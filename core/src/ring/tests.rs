@@ -185,7 +185,7 @@ proptest! {
             };
             prop_assert_eq!(&got, &message);
             let Some(Event::Delivery(delivery)) = framed.poll_event() else { panic!("delivery expected") };
-            let bytes = match framed.found(&delivery).expect("the delivered message must be readable") {
+            let bytes = match framed.message_bytes(&delivery).expect("the delivered message must be readable") {
                 Found::Inside(memory, range) => memory[range].to_vec(),
                 Found::Joined(chain) => chain.join(),
             };

@@ -1,32 +1,37 @@
 //! A *visit*: what a node does between the arrival of the regular token and its departure.
 //!
+//! The token's *aru* ("all received up to") is the highest sequence number up to which the members that it has passed
+//! have every frame. A frame is *stable* once all members are known to have it. With fast membership, the token also
+//! renews each member's *lease*: the others' promise not to form a quorate ring without it for a while.
+//!
 //! [`Ring::visit`] runs nine phases. Each depends on an earlier one, so none of them can move:
 //!
 //! | phase | why it comes here |
 //! |---|---|
 //! | 1. measure the rotation | The token's counters still describe the last rotation, and no frame of this visit exists. |
-//! | 2. exchange feedback | The feedback follows from the measurement, and sets the window and the route for phase 4. |
+//! | 2. exchange feedback | The feedback follows from the measurement, and sets the window, the route and the overlap for phase 4. |
 //! | 3. acknowledge | The token's aru shows which frames are stable. Those need no retransmission, and no longer count against the window. |
-//! | 4. send | Retransmissions go first, because a missing frame blocks the delivery of all later ones. |
+//! | 4. send | Only now is it known how much may be sent, and which requests are still open. |
 //! | 5. report in the token | This node's aru must include the frames that it has just sent. |
 //! | 6. check the progress | Only the updated aru shows who lags. A failure ends the ring, and with it the visit. |
 //! | 7. renew the leases | Forwarding the token is a promise to keep the members, so a node that has failed phase 6 must not make it. |
 //! | 8. finish a recovery | Phases 3 to 7 still act on the ring in recovery, and phase 9 must already see the installed one. |
-//! | 9. release the token | Whether the token may wait here depends on everything above. |
+//! | 9. release the token | Whether the token may wait here depends on everything above. If visits overlap, it overtakes the new frames of phase 4 (see `overlap`). |
 //!
-//! A token that waits here after its visit (see `hold`) still lets the node send. [`Ring::continue_visit`] repeats the
-//! sending, the report and the release for that.
+//! A token that waits here after its visit (see `hold`) still lets the node send. [`Ring::continue_visit`] then only sends
+//! new frames, updates the aru, and releases the token again. No rotation has passed, so nothing else has changed.
 
 use std::ops::Range;
 
 use super::congestion::Sent;
 use super::detector::{self, OwnPart, Suspicion};
 use super::env::{log_any, Outputs};
-use super::hold::{Afterwards, VisitSummary};
+use super::hold::{Afterwards, Arrival, VisitSummary};
 use super::mutation::Mutation;
 use super::{notices, overlap, Ring};
 use crate::output::LogLevel;
 use crate::seq::Seq;
+use crate::time::Span;
 use crate::wire::token::Token;
 
 /// What the previous visit knew about the frames that the other members have.
@@ -92,32 +97,42 @@ impl<M> Ring<M> {
         let env = &self.env;
         log_any(outputs, LogLevel::Notice, self.retransmit_log.line(&token.rtr, env.now));
 
-        // The rotation's time. `took` is `None` for the first token of a ring.
         let arrival = self.hold.on_token(token);
-        let took = self.sender.on_token(token.token_seq, self.hold.is_idle(), arrival.rested, env.now);
-        if let Some(took) = took {
-            log_any(outputs, LogLevel::Warning, notices::late_token(took, &env.config));
+        // The first token of a ring has completed no rotation.
+        let elapsed = self.sender.on_token(token.token_seq, self.hold.is_idle(), arrival.rested, env.now);
+        if let Some(elapsed) = elapsed {
+            log_any(outputs, LogLevel::Warning, notices::late_token(elapsed, &env.config));
         }
+        self.adapt_status_requests(token, arrival);
+        self.correct_counters(token, arrival);
+        self.measure_congestion(token, arrival, elapsed);
+    }
 
-        // Membership adapts its status requests to the path and to the load.
+    /// Membership sends its status requests more rarely on a path that limits its packet rate, and follows the load.
+    fn adapt_status_requests(&mut self, token: &Token, arrival: Arrival) {
         if self.sender.is_limited() {
-            self.membership.slow_down(env.now);
+            self.membership.slow_down(self.env.now);
         }
-        self.membership.set_idle(arrival.new_frames == 0 || token.relay, env);
+        self.membership.set_idle(arrival.new_frames == 0 || token.relay, &self.env);
+    }
 
-        // A damaged counter would circulate for as long as the ring lasts, so it is corrected before its first use.
+    /// A damaged counter would circulate for as long as the ring lasts, so it is corrected before its first use.
+    fn correct_counters(&self, token: &mut Token, arrival: Arrival) {
         self.policy.correct(token, arrival.new_frames, arrival.quiet_visits);
         self.ordering.correct_flag(token, arrival.quiet_visits);
+    }
 
-        // The rotation's loss and load go to congestion control.
+    /// Gives congestion control the loss, the time and the load of the rotation.
+    fn measure_congestion(&mut self, token: &Token, arrival: Arrival, elapsed: Option<Span>) {
+        let env = &self.env;
         let position = self.policy.token_position(token, env);
-        let loss = self.ordering.count_missing(token.seq, took, position, env);
-        let rotation = took.map(|took| self.hold.rotation(took, arrival.rested, loss, env));
+        let loss = self.ordering.count_missing(token.seq, elapsed, position, env);
+        let rotation = elapsed.map(|elapsed| self.hold.rotation(elapsed, arrival.rested, loss, env));
         self.policy.on_requests(token, self.ordering.stable());
-        let loaded = self.policy.on_rotation(token, rotation, |frames| self.ordering.received(frames), env);
+        let if_loaded = self.policy.on_rotation(token, rotation, |frames| self.ordering.received(frames), env);
 
         // The token waits behind a load, so its retransmit timeout must allow for a loaded rotation.
-        if let Some(loaded) = loaded {
+        if let Some(loaded) = if_loaded {
             let is_clean = loaded.lossless && !self.hold.is_idle();
             self.sender.on_loaded_rotation(loaded.took, is_clean);
         }
@@ -149,18 +164,19 @@ impl<M> Ring<M> {
         let backlog = self.ordering.backlog(&self.outbox);
         let allowed = self.policy.allowance(token, backlog, view, env);
 
+        // Retransmissions go first, because a missing frame blocks the delivery of all later ones.
         let limit = self.policy.retransmit_limit(allowed, &self.outbox, env);
         let retransmitted = self.ordering.retransmit(token, limit, view, env, outputs);
 
-        let start = self.end_of_frames(token, outputs);
+        let start = self.flush_and_mark(token, outputs);
         self.send_new_frames(token, allowed, retransmitted, outputs);
-        let end = self.end_of_frames(token, outputs);
+        let end = self.flush_and_mark(token, outputs);
         Sending { backlog, retransmitted, new_frames: start..end }
     }
 
-    /// The position in `outputs` after all frames so far. An overlapping token overtakes exactly the new frames of its
+    /// Returns the position in `outputs` after all frames so far. An overlapping token overtakes exactly the new frames of its
     /// visit, so no frame may then stay behind in the forwarder's buffer.
-    fn end_of_frames(&mut self, token: &Token, outputs: &mut Outputs) -> usize {
+    fn flush_and_mark(&mut self, token: &Token, outputs: &mut Outputs) -> usize {
         if token.overlaps {
             self.ordering.forwarder.flush(&self.env, outputs);
         }

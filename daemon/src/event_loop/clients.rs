@@ -192,12 +192,14 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
-    /// Deactivates all clients, except those that have a request.
-    pub(super) fn deactivate_clients(&mut self) {
+    /// Deactivates all clients, except those that have a request. Returns whether one of those requests is new, rather
+    /// than blocked by flow control.
+    pub(super) fn deactivate_clients(&mut self) -> bool {
         let mut position = 0;
         while let Some(id) = self.active.get(position) {
             position = self.deactivate(id, position);
         }
+        self.has_unblocked_client()
     }
 
     /// Deactivates the client at `position`, unless it has a request. Returns the position of the next client.

@@ -12,7 +12,7 @@
 //! no queue of its own. Consecutive short multicasts pass the steps together, as a *burst* (see `burst.rs`).
 //!
 //! A message stays in the sender's buffer and is copied once, into Totem frames or into the recipient's event queue.
-//! [`copy_if_shared`] makes the only exception.
+//! There are two exceptions: [`copy_if_shared`], and the fragments of a large message, which the server collects.
 
 use evensong_core::node::Node;
 use evensong_core::submit::{Admission, Burst, Decision, Recipients, Submission, Wait};
@@ -228,7 +228,7 @@ impl<R: Router> Batch<'_, R> {
         }
         if let Request::CpgLeave { group, .. } = request {
             // A leave that may succeed as an overdue call must not fail here, so it waits until the join is complete.
-            if may_overtake_with_leave(client) && self.node.check_leave(self.id, group) == Err(Status::Busy) {
+            if has_pending_leave(client) && self.node.check_leave(self.id, group) == Err(Status::Busy) {
                 return Decision::Wait(Wait::Turn);
             }
         }
@@ -273,8 +273,8 @@ impl<R: Router> Batch<'_, R> {
     fn pass_on_refusal(&mut self, wait: Wait) -> Result<Outcome, Fault> {
         let now = self.now.core;
         let Some(client) = self.client() else { return Ok(Outcome::Handled) };
-        if may_overtake_with_leave(client) {
-            // Such a leave is never refused. It succeeds as an overdue call, and then waits here.
+        if has_pending_leave(client) {
+            // The client's only call is its leave, which is never refused. It waits here, and is answered early.
             return Ok(Outcome::Waits(wait));
         }
         client.refusal.record(wait, now);
@@ -340,9 +340,10 @@ fn is_refused_during_stop(request: &Request, client: &Client) -> bool {
     is_message && client.connection.is_call_and_reply()
 }
 
-/// Whether the client has a leave that has been answered ahead of its queued messages, or may be (see `overtaking.rs`).
+/// Whether the client has called `cpg_leave`. A leave is executed after the client's queued messages. If those take long,
+/// the daemon reports its success early (see `overtaking.rs`), so it must not fail later.
 #[inline]
-fn may_overtake_with_leave(client: &Client) -> bool {
+fn has_pending_leave(client: &Client) -> bool {
     client.connection.leave() != Leave::None
 }
 

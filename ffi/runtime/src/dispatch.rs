@@ -106,7 +106,8 @@ enum Exit {
 /// Passes the events of `handle` to `callback`. Pointers in a `Source::Call` are valid until `callback` returns.
 ///
 /// `callback` is `Copy` so that it has no destructor. Its body must not keep a value with a destructor
-/// alive while client code runs.
+/// alive while client code runs. Nor may it use the source after client code has returned, because the call may have
+/// been abandoned meanwhile.
 #[inline]
 pub fn dispatch<S: Source>(
     handle: u64,
@@ -147,7 +148,8 @@ fn run_steps<S: Source>(mut active: Active<LoopState<S>>, callback: impl Fn(&S, 
         match state.step() {
             Step::Call(call) => {
                 activity = Activity::Callback;
-                // SAFETY: the `LoopState` keeps its reference to the source until a step yields `Return`.
+                // SAFETY: the `LoopState` keeps its reference to the source until a step yields `Return`, or until
+                // the call is abandoned. That can happen only in client code, after which `callback` must not use it.
                 let source = unsafe { &*source };
                 callback(source, call);
             }
@@ -181,7 +183,8 @@ struct Running<S: Source> {
     source: Pinned<'static, S>,
 }
 
-/// The arguments of the callback for an event, `None` if no callback is to run, or the error of a malformed event.
+/// The arguments of the callback for an event, `None` if no callback is to run, or the error of a malformed event. That
+/// error stays apart from those of the connection, because merging the two would copy the arguments once more.
 type CallForEvent<S> = Result<Option<<S as Source>::Call>, Status>;
 
 impl<S: Source> LoopState<S> {
@@ -342,8 +345,10 @@ impl<S: Source> SlotState for LoopState<S> {
 
 /// Ends the connection of a handle that has been finalized and removed from its table.
 ///
-/// Unfinished dispatch calls keep the connection's memory, because their callbacks may still read their events. Calls
-/// that have probably left by `longjmp` do not keep its descriptor too.
+/// The descriptor is normally closed when the connection's last user ends. A call that has left its callback by `longjmp`
+/// never ends, and would keep the descriptor open. So it is closed here if all remaining users seem to be such calls:
+/// they are in a callback, and *displaced* by a later call from the same place (see `slots.rs`). They keep the memory
+/// in any case, because a callback that is only suspended may still read its event.
 pub fn close<S: Source>(source: Arc<S>) {
     source.connection().shut_down();
     // This reference is dropped before the users are counted, so that it is not one of them.
@@ -352,15 +357,18 @@ pub fn close<S: Source>(source: Arc<S>) {
 
     let mut calls_that_left = 0;
     DispatchSlots::for_each(S::slots(), |call, is_displaced| {
-        let Some(Running { events, source, .. }) = &call.running else { return };
-        let uses_closed_source = std::ptr::eq(&raw const **source, closed);
-        let seems_to_have_left = is_displaced && events.has_event();
-        if uses_closed_source && seems_to_have_left {
-            calls_that_left += 1;
-            if calls_that_left == source.users() {
-                // SAFETY: the only users are calls of this thread, and these are in their callbacks.
-                unsafe { source.connection().close() };
-            }
+        let Some(running) = &call.running else { return };
+        let uses_closed_source = std::ptr::eq(&raw const *running.source, closed);
+        let seems_to_have_left = is_displaced && running.events.has_event();
+        if !uses_closed_source || !seems_to_have_left {
+            return;
+        }
+        calls_that_left += 1;
+        // Only a call's own reference shows that the source still exists, so the last such call closes it.
+        let is_last_user = calls_that_left == running.source.users();
+        if is_last_user {
+            // SAFETY: the only users are calls of this thread, and these are in their callbacks.
+            unsafe { running.source.connection().close() };
         }
     });
     DispatchSlots::trim_finalized(S::slots());

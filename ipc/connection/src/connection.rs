@@ -86,19 +86,19 @@ impl Connection {
     /// readable and dispatch calls receive [`evensong_proto::saf::Event::EventsPending`] again and again, until the
     /// caller ends the batch with [`Connection::set_batch_pending`].
     pub fn expect_batches(&self, kind: u16) {
-        if let Some(mut events) = self.events() {
+        if let Some(mut events) = self.try_lock_events() {
             events.expect_batches(kind);
         }
     }
 
     /// Whether a batch has begun and not ended.
     pub fn is_batch_pending(&self) -> bool {
-        self.events().is_some_and(|events| events.is_batch_pending())
+        self.try_lock_events().is_some_and(|events| events.is_batch_pending())
     }
 
     /// Reports whether events of a batch are still to be passed to a callback.
     pub fn set_batch_pending(&self, pending: bool) {
-        if let Some(mut events) = self.events() {
+        if let Some(mut events) = self.try_lock_events() {
             events.set_batch_pending(&self.channel, pending);
         }
     }
@@ -144,7 +144,7 @@ impl Connection {
     }
 
     #[inline]
-    pub(crate) fn events(&self) -> Option<CheckedGuard<'_, EventQueue>> {
+    pub(crate) fn try_lock_events(&self) -> Option<CheckedGuard<'_, EventQueue>> {
         self.lock_checked(&self.events)
     }
 

@@ -11,7 +11,8 @@
 //! - `search` handles all other cases, such as the first event of a call, a fragment, or an empty ring buffer.
 //!
 //! A step never waits for new events. It returns [`Next::Wait`] instead, so that a C library can wait where its thread
-//! may be cancelled. Dropping the call leaves the socket readable exactly if an event is pending (see `readiness.rs`).
+//! may be cancelled. It only waits, for up to a second, for events that the daemon has in its backlog because they did not
+//! fit into the ring buffer. Dropping the call leaves the socket readable exactly if an event is pending (see `readiness.rs`).
 
 use std::ptr::NonNull;
 use std::time::{Duration, Instant};
@@ -31,7 +32,7 @@ use crate::{readiness, sys, Connection};
 /// How long a call waits for events from the daemon's backlog before it checks the backlog again. Another thread may
 /// take those events meanwhile, and an unlimited wait would then block although the backlog is empty.
 const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);
-/// How long a nonblocking call waits for the backlog in all. A daemon that takes longer is stalled, and must not stall
+/// How long a nonblocking call waits for the backlog without a wake-up. A daemon that takes longer is stalled, and must not stall
 /// its clients too.
 const BACKLOG_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -88,6 +89,8 @@ pub struct Dispatch<'c> {
     copy: CopyBuffer,
     /// The memory of that body, if the event was reassembled. The spare capacity is for the [`TERMINATOR`].
     reassembled: Option<Vec<u8>>,
+    /// Any pass of `search` may change what is pending, so it asks for an update of the socket. Only a call that has
+    /// just found the socket up to date withdraws that.
     on_drop: OnDrop,
 }
 
@@ -135,6 +138,8 @@ impl<'c> Dispatch<'c> {
     ///
     /// # Errors
     /// [`Status::Library`] if the connection has ended and all its events are delivered, or if the event is not an `E`.
+    /// The same if the event queue cannot be locked: in a signal handler that has interrupted a step, or in a forked
+    /// child whose parent held the lock.
     /// [`Status::NoMemory`] if there is no memory for the event, which then stays pending. [`Status::TryAgain`] if
     /// [`Mode::OneNonblocking`] finds no event.
     #[inline(always)]
@@ -218,7 +223,7 @@ impl<'c> Dispatch<'c> {
     #[inline(always)]
     fn claim_adjacent(&mut self) -> Option<Locked<'c>> {
         let Some(Claim::Record) = self.current else { return None };
-        let mut events = self.connection.events()?;
+        let mut events = self.connection.try_lock_events()?;
         let claimed = events.claim_adjacent(&self.connection.channel)?;
         Some((events, claimed))
     }
@@ -232,11 +237,9 @@ impl<'c> Dispatch<'c> {
             self.on_drop = OnDrop::LeaveSocket;
             return Ok(Next::Done);
         }
-        self.on_drop = OnDrop::UpdateSocket;
         loop {
-            let mut events = self.connection.events().ok_or(Status::Library)?;
-            // An earlier pass may have updated the socket, but this pass can take another event.
             self.on_drop = OnDrop::UpdateSocket;
+            let mut events = self.connection.try_lock_events().ok_or(Status::Library)?;
 
             // The release comes before the claim, because only one record at a time can be used in place.
             match self.current.take() {
@@ -283,7 +286,7 @@ impl<'c> Dispatch<'c> {
         if self.has_event() || self.progress.is_in_message() {
             return false;
         }
-        // This check comes last, because it uses up the record that a send has found the daemon alive.
+        // This check comes last, because it clears the flag by which a send has noted that the daemon is alive.
         readiness::is_idle(&self.connection.channel)
     }
 
@@ -348,7 +351,8 @@ impl<'c> Dispatch<'c> {
     /// Asks the daemon for a wake-up at the next event. Returns false if the caller must not wait for it, because an
     /// event has arrived or the connection has ended.
     fn prepare_wait(&self) -> bool {
-        let Some(mut events) = self.connection.events() else { return true };
+        // Without the lock, no wake-up can be requested. Waiting is still better than checking again in a loop.
+        let Some(mut events) = self.connection.try_lock_events() else { return true };
         events.prepare_wait(&self.connection.channel)
     }
 
@@ -367,14 +371,14 @@ impl<'c> Dispatch<'c> {
             }
         }
         // The last events of the backlog may have arrived since the ring buffer was checked.
-        let Some(mut events) = self.connection.events() else { return false };
+        let Some(mut events) = self.connection.try_lock_events() else { return false };
         !events.is_empty(channel)
     }
 
     /// Ends the call: releases the current event, and updates the socket if that is still to be done.
     fn finish(&mut self) {
         let Connection { channel, zero_copy, .. } = self.connection;
-        let Some(mut events) = self.connection.events() else { return };
+        let Some(mut events) = self.connection.try_lock_events() else { return };
         if let Some(claim) = self.current.take() {
             events.release(channel, zero_copy, claim);
         }
