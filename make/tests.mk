@@ -94,7 +94,7 @@ help-all::
 	@echo '                     (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo '  make loom          model-check the wake-up protocol of the shared-memory ring buffers'
 	@echo '  make fuzz          fuzz the IPC and wire decoders, FUZZ_SECONDS=120 for each target'
-	@echo '  make deny          check the licences and duplicate versions of dependencies; needs cargo-deny'
+	@echo '  make deny          check the dependencies for licences, duplicates and advisories; needs cargo-deny'
 
 # Every part runs even if an earlier one failed. The skipped tests are listed last.
 test: export EVENSONG_SKIP_LOG = $(SKIP_LOG)
@@ -171,6 +171,14 @@ test-replica: need stage
 deny:
 	@$(CARGO) deny --version >/dev/null 2>&1 || { echo 'cargo-deny is missing: cargo install --locked cargo-deny' >&2; exit 1; }
 	$(CARGO) deny check licenses bans
+	@if $(CARGO) deny fetch db; then \
+	    $(CARGO) deny check --disable-fetch advisories; \
+	elif [ -d "$$(echo "$${CARGO_HOME:-$$HOME/.cargo}"/advisory-dbs/*/crates)" ]; then \
+	    echo 'Advisories are checked against an earlier copy of their database, which cannot be updated.'; \
+	    $(CARGO) deny check --disable-fetch advisories; \
+	else \
+	    echo 'Advisories are NOT checked, because their database cannot be fetched.'; \
+	fi
 
 abi: need stage
 	$(CARGO) test $(SYSTEM_TESTS) --test abi --test headers --test layout --test linking

@@ -32,7 +32,7 @@ impl Wakeup {
 
     /// Makes one attempt to wake the loop, and returns whether it succeeded.
     pub fn try_signal(&self) -> bool {
-        log::ok_or_report(Operation::Wake, self.0.arm()).is_some()
+        log::ok_or_report(Operation::Wake, self.0.write(1)).is_some()
     }
 
     /// Ends the readiness, if there is any.

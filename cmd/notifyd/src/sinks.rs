@@ -4,8 +4,8 @@ use std::fmt::Display;
 
 use evensong_command::{complain, printable};
 use syslog::{Facility, Formatter3164, Logger, LoggerBackend};
-use zbus::blocking::connection::Builder;
-use zbus::blocking::Connection;
+use zbus::connection::Builder;
+use zbus::{block_on, Connection};
 
 use crate::event::{Event, Local};
 
@@ -92,10 +92,10 @@ struct Bus {
 impl Bus {
     /// Sends an event. Returns an error message for the first of a series of failures.
     fn publish(&mut self, event: &Event, local: &Local) -> Option<String> {
-        let mut sent = self.connected().and_then(|bus| send(bus, event, local));
+        let mut sent = self.connected().and_then(|bus| block_on(send(bus, event, local)));
         if sent.is_err() && self.connection.take().is_some() {
             // The bus may have restarted since the connection was made, so reconnect once.
-            sent = self.connected().and_then(|bus| send(bus, event, local));
+            sent = self.connected().and_then(|bus| block_on(send(bus, event, local)));
         }
         self.first_failure(sent)
     }
@@ -110,7 +110,7 @@ impl Bus {
     fn connected(&mut self) -> zbus::Result<&Connection> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
-            None => Builder::system()?.method_timeout(BUS_TIMEOUT).build()?,
+            None => block_on(Builder::system().method_timeout(BUS_TIMEOUT).build())?,
         };
         Ok(self.connection.insert(connection))
     }
@@ -122,17 +122,19 @@ impl Bus {
 }
 
 /// Emits the same signals and arguments as corosync. That is why link events are sent as `QuorumStateChange`.
-fn send(bus: &Connection, event: &Event, local: &Local) -> zbus::Result<()> {
+async fn send(bus: &Connection, event: &Event, local: &Local) -> zbus::Result<()> {
     let (own, id, state) = (local.name.as_str(), local.node, event.state());
     let to = None::<&str>;
     match event {
         Event::Member { name, node, ip, .. } => {
-            bus.emit_signal(to, PATH, NAME, "NodeStateChange", &(name, node, ip, state))
+            bus.emit_signal(to, PATH, NAME, "NodeStateChange", &(name, node, ip, state)).await
         }
-        Event::Quorum { .. } => bus.emit_signal(to, PATH, NAME, "QuorumStateChange", &(own, id, state)),
-        Event::Client { name, .. } => bus.emit_signal(to, PATH, NAME, "ConnectionStateChange", &(own, id, name, state)),
+        Event::Quorum { .. } => bus.emit_signal(to, PATH, NAME, "QuorumStateChange", &(own, id, state)).await,
+        Event::Client { name, .. } => {
+            bus.emit_signal(to, PATH, NAME, "ConnectionStateChange", &(own, id, name, state)).await
+        }
         Event::Link { node, link, .. } => {
-            bus.emit_signal(to, PATH, NAME, "QuorumStateChange", &(own, id, node, link, state))
+            bus.emit_signal(to, PATH, NAME, "QuorumStateChange", &(own, id, node, link, state)).await
         }
     }
 }

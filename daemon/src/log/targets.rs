@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -44,7 +43,7 @@ fn open_for_appending(path: &Path) -> io::Result<File> {
         file => {
             let file = file?;
             // This clears `O_NONBLOCK`, which was needed only for opening.
-            fcntl(file.as_raw_fd(), FcntlArg::F_SETFL(OFlag::O_APPEND))?;
+            fcntl(&file, FcntlArg::F_SETFL(OFlag::O_APPEND))?;
             Ok(file)
         }
     }

@@ -1,7 +1,5 @@
 //! Tests the logger: filtering by level, rotation, blocked targets and panics.
 
-use std::os::fd::AsRawFd;
-
 use super::*;
 
 /// Only a fault makes a test wait this long, even on a busy or emulated host.
@@ -119,7 +117,7 @@ fn new_settings_apply_although_a_blocked_target_filled_the_queue() {
     let (pipe, path) = (dir.path().join("fifo"), dir.path().join("log"));
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("makes a FIFO");
     let mut reader = std::fs::OpenOptions::new().read(true).write(true).open(&pipe).expect("opens");
-    let capacity = nix::fcntl::fcntl(reader.as_raw_fd(), nix::fcntl::FcntlArg::F_GETPIPE_SZ).expect("a pipe") as usize;
+    let capacity = nix::fcntl::fcntl(&reader, nix::fcntl::FcntlArg::F_GETPIPE_SZ).expect("a pipe") as usize;
     reader.write_all(&vec![0; capacity]).expect("fills the pipe");
     let logger = start(&quiet(&pipe)).expect("starts");
     // The queue stays full only once the logging thread has received one record and is blocked writing it.

@@ -3,10 +3,9 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::fd::AsRawFd;
 
 use nix::sys::wait::{waitpid, WaitStatus};
-use nix::unistd::{dup2, pipe, setsid, Pid};
+use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, pipe, setsid, Pid};
 
 use crate::error::{exit, Error};
 use crate::sys::fork::fork;
@@ -60,8 +59,8 @@ impl Background {
 
 fn detach() -> io::Result<()> {
     let null = OpenOptions::new().read(true).write(true).open("/dev/null")?;
-    for stream in [libc::STDIN_FILENO, libc::STDOUT_FILENO, libc::STDERR_FILENO] {
-        dup2(null.as_raw_fd(), stream)?;
-    }
+    dup2_stdin(&null)?;
+    dup2_stdout(&null)?;
+    dup2_stderr(&null)?;
     Ok(())
 }

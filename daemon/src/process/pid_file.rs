@@ -2,7 +2,6 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -31,7 +30,7 @@ impl PidFile {
     pub fn check_unlocked(path: &Path) -> Result<(), Error> {
         let Ok(file) = File::options().read(true).custom_flags(OPEN_FLAGS).open(path) else { return Ok(()) };
         let mut lock = WRITE_LOCK;
-        if fcntl(file.as_raw_fd(), FcntlArg::F_GETLK(&mut lock)).is_err() || i32::from(lock.l_type) == libc::F_UNLCK {
+        if fcntl(&file, FcntlArg::F_GETLK(&mut lock)).is_err() || i32::from(lock.l_type) == libc::F_UNLCK {
             return Ok(());
         }
         // The pid is 0 for a process of another pid namespace.
@@ -66,7 +65,7 @@ impl PidFile {
         if !file.metadata()?.is_file() {
             return Err(io::Error::other("not a regular file"));
         }
-        match fcntl(file.as_raw_fd(), FcntlArg::F_SETLK(&WRITE_LOCK)) {
+        match fcntl(&file, FcntlArg::F_SETLK(&WRITE_LOCK)) {
             Err(Errno::EAGAIN | Errno::EACCES) => return Ok(None),
             result => result?,
         };

@@ -6,7 +6,7 @@ use std::io;
 use std::sync::atomic::Ordering::{Acquire, Release};
 use std::time::Duration;
 
-use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
+use nix::sys::memfd::{memfd_create, MFdFlags};
 
 use crate::sys::clock::time_since_boot;
 use crate::sys::mapping::Mapping;
@@ -23,7 +23,7 @@ pub struct Heartbeat(Mapping);
 impl Heartbeat {
     /// Creates a heartbeat, and the file through which the sentinel maps it.
     pub fn create() -> io::Result<(Heartbeat, File)> {
-        let file = File::from(memfd_create(c"heartbeat", MemFdCreateFlag::MFD_CLOEXEC)?);
+        let file = File::from(memfd_create(c"heartbeat", MFdFlags::MFD_CLOEXEC)?);
         file.set_len(SIZE.into())?;
         let heartbeat = Heartbeat::open(&file)?;
         heartbeat.beat(time_since_boot());

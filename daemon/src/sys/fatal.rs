@@ -78,7 +78,7 @@ extern "C" fn handle(number: libc::c_int, info: *mut libc::siginfo_t, _context: 
     HANDLER_WAITS.fetch_or(!is_external, SeqCst);
     // If another process sent the signal, the interrupted thread is intact. It continues, and so releases any lock that
     // the report needs.
-    if wakeup.arm().is_err() || !is_external {
+    if wakeup.write(1).is_err() || !is_external {
         raise_after_report(signal);
     }
 }

@@ -3,7 +3,6 @@
 //! The seals prevent a peer from truncating the memory, which would raise SIGBUS in the other process. The memfd has no
 //! path in the file system, so a killed process leaves nothing behind.
 
-use std::ffi::CString;
 use std::fs::File;
 use std::io;
 use std::mem::MaybeUninit;
@@ -13,7 +12,7 @@ use std::sync::atomic::{compiler_fence, AtomicU32, Ordering};
 
 use evensong_proto::{offset, Framing, Welcome, CONTROL_SIZE, MAGIC, RECORD_HEADER};
 use nix::fcntl::{fcntl, FcntlArg, SealFlag};
-use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
+use nix::sys::memfd::{memfd_create, MFdFlags};
 
 use crate::copy::copy;
 use crate::held::Held;
@@ -97,13 +96,12 @@ fn is_valid(layout: &Welcome) -> bool {
 impl Memory {
     /// Creates and maps new memory with this layout; the descriptor is for the client.
     pub fn create(layout: Welcome) -> io::Result<(Memory, OwnedFd)> {
-        let name = CString::new("evensong").expect("the name must not contain NUL");
-        let fd = memfd_create(&name, MemFdCreateFlag::MFD_CLOEXEC | MemFdCreateFlag::MFD_ALLOW_SEALING)?;
+        let fd = memfd_create(c"evensong", MFdFlags::MFD_CLOEXEC | MFdFlags::MFD_ALLOW_SEALING)?;
         let file = File::from(fd);
         file.set_len(layout.size.into())?;
         let fd = OwnedFd::from(file);
         let seals = SealFlag::F_SEAL_SHRINK | SealFlag::F_SEAL_GROW | SealFlag::F_SEAL_SEAL;
-        fcntl(fd.as_raw_fd(), FcntlArg::F_ADD_SEALS(seals))?;
+        fcntl(&fd, FcntlArg::F_ADD_SEALS(seals))?;
         let memory = Memory::map(fd.as_fd(), layout)?;
         let words = [
             (offset::MAGIC, MAGIC),
@@ -126,7 +124,7 @@ impl Memory {
 
     /// Maps memory received from the daemon, after checking that it is sealed and large enough.
     pub fn receive(fd: BorrowedFd<'_>, layout: Welcome) -> io::Result<Memory> {
-        let seals = SealFlag::from_bits_truncate(fcntl(fd.as_raw_fd(), FcntlArg::F_GET_SEALS)?);
+        let seals = SealFlag::from_bits_truncate(fcntl(fd, FcntlArg::F_GET_SEALS)?);
         let least = i64::from(layout.size);
         if !seals.contains(SealFlag::F_SEAL_SHRINK) || file_size(fd)? < least {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "shared memory is not sealed or too small"));

@@ -4,7 +4,6 @@
 //! of an authorized peer before it reports an error, and it removes every object that it has claimed.
 
 use std::io;
-use std::os::fd::AsRawFd;
 use std::rc::Rc;
 
 use evensong_proto::{Service, Status};
@@ -100,7 +99,7 @@ fn unusable(peer: &Peer) -> impl Fn(io::Error) -> Refusal + '_ {
 fn map((path, len): (&[u8], u32), prefix: &str, uid: u32) -> io::Result<Mapping> {
     let ClientFile(file) = ClientFile::claim(path, prefix, uid, len.into())?;
     // Early libraries create sparse files, which would fault later on a full file system.
-    match fallocate(file.as_raw_fd(), FallocateFlags::empty(), 0, len as libc::off_t) {
+    match fallocate(&file, FallocateFlags::empty(), 0, len as libc::off_t) {
         Ok(()) | Err(Errno::EOPNOTSUPP) => Mapping::new(&file, len),
         Err(error) => Err(error.into()),
     }

@@ -113,7 +113,9 @@ impl PacketSocket {
     /// The next frame, if one is queued.
     pub fn receive(&self, buffer: &mut Buffer) -> Option<Frame> {
         let (mut parts, control) = ([IoSliceMut::new(&mut buffer.data)], Some(&mut buffer.control));
-        let message = socket::recvmsg::<()>(self.0.as_raw_fd(), &mut parts, control, MsgFlags::empty()).ok()?;
+        let message =
+            socket::recvmsg::<()>(self.0.as_raw_fd(), &mut parts, control.map(Vec::as_mut_slice), MsgFlags::empty())
+                .ok()?;
         let sent = match message.cmsgs().ok()?.next() {
             Some(ControlMessageOwned::ScmTimestampns(time)) => SystemTime::UNIX_EPOCH + Duration::from(time),
             _ => SystemTime::now(),
