@@ -8,6 +8,7 @@
 //!
 //! Messages are opaque: values of type `M` on a ring of one, where they never leave the node, and bytes otherwise.
 
+mod confirmation;
 mod congestion;
 mod deferral;
 mod detector;
@@ -36,6 +37,7 @@ use bytes::Bytes;
 use evensong_proto::cursor::{DecodeError, Order};
 use evensong_proto::ids::{NodeId, RingId};
 
+use self::confirmation::Confirmation;
 use self::deferral::Deferral;
 pub use self::detector::is_overdue;
 use self::detector::FailureDetector;
@@ -50,6 +52,7 @@ pub use self::ordering::{Delivery, Event};
 use self::outbox::Outbox;
 use self::send_policy::SendPolicy;
 use self::token_sender::{Activity, TokenSender};
+use self::visit::Visit;
 use crate::config::{payload_limit, NodeConfig};
 use crate::features::RingFeatures;
 use crate::frames::Found;
@@ -81,8 +84,7 @@ pub struct Ring<M> {
     hold: TokenHold,
     sender: TokenSender,
     retransmit_log: RetransmitLog,
-    /// Whether some member may lack a message that was queued at the last [`Ring::await_confirmation`].
-    awaits_confirmation: bool,
+    confirmation: Confirmation,
     bad_frames: u64,
 }
 
@@ -110,7 +112,7 @@ impl<M> Ring<M> {
             hold: TokenHold::default(),
             sender: TokenSender::default(),
             retransmit_log: RetransmitLog::default(),
-            awaits_confirmation: false,
+            confirmation: Confirmation::default(),
             bad_frames: 0,
             env,
         }
@@ -300,6 +302,49 @@ impl<M> Ring<M> {
         Ok(())
     }
 
+    /// Handles an arriving token. Its visit begins now, unless the token is dropped or deferred.
+    fn on_token(&mut self, token: Token, outputs: &mut Outputs) {
+        if !self.membership.expects_token(token.ring) {
+            return;
+        }
+        if self.obeys(Mutation::TokenCopies) && self.sender.is_duplicate(token.token_seq) {
+            self.hold.on_duplicate(token.seq, &self.env);
+            return;
+        }
+        let view = self.membership.view();
+        if !self.ordering.is_valid(&token, view.members) {
+            self.bad_frames += 1;
+            return;
+        }
+        let may_throttle = view.operational && self.takes_messages();
+        let Some(token) = self.deferral.admit(token, may_throttle, view.members.len(), &self.env) else {
+            // The token is back, so the copy that this node has sent needs no retransmission.
+            self.sender.stop();
+            return;
+        };
+        if let Err(failure) = self.visit().run(token, outputs) {
+            self.with_membership(outputs, |membership, call| membership.on_suspicion(failure, call));
+        }
+    }
+
+    /// Lends the parts to a visit of the token.
+    #[inline]
+    fn visit(&mut self) -> Visit<'_, M> {
+        Visit {
+            env: &self.env,
+            membership: &mut self.membership,
+            detector: &mut self.detector,
+            ordering: &mut self.ordering,
+            outbox: &mut self.outbox,
+            policy: &mut self.policy,
+            deferral: &mut self.deferral,
+            hold: &mut self.hold,
+            sender: &mut self.sender,
+            confirmation: &mut self.confirmation,
+            retransmit_log: &mut self.retransmit_log,
+        }
+    }
+
     /// Evensong's own frames, bundles and statuses, have the type of a hold cancel, so that corosync ignores them.
     fn on_cancel_or_extension(&mut self, bytes: &Bytes, order: Order, outputs: &mut Outputs) -> Result<(), Malformed> {
         if bundle::is_bundle(bytes) {
@@ -395,7 +440,7 @@ impl<M> Ring<M> {
         } else if self.hold.poll(due) {
             // With an empty queue, the expected message has not come, and the wait for it is over.
             let afterwards = if self.outbox.regular.is_empty() { Afterwards::Forward } else { Afterwards::MayRest };
-            self.continue_visit(afterwards, outputs);
+            self.visit().resume(afterwards, outputs);
         } else if let Some(token) = self.deferral.poll(due) {
             self.on_token(token, outputs);
         } else {
@@ -454,7 +499,7 @@ impl<M> Ring<M> {
             Transition::CreateToken => {
                 let token = self.ordering.create_token(self.membership.view().ring, &self.env);
                 self.detector.await_token(&self.env);
-                self.forward_token(&token, outputs);
+                self.visit().forward_token(&token, outputs);
             }
             Transition::Singleton(changes) => {
                 self.prepare_ring(1);
@@ -500,7 +545,7 @@ impl<M> Ring<M> {
         if resets_backoff {
             self.sender.hasten(self.activity(), &self.env);
         }
-        self.continue_visit(Afterwards::Forward, outputs);
+        self.visit().resume(Afterwards::Forward, outputs);
     }
 
     /// A message was queued: sends it if the token waits here, or asks for a token that may be waiting elsewhere.
@@ -509,7 +554,7 @@ impl<M> Ring<M> {
         self.env.now = now;
         let sends_now = self.hold.on_message(|| self.outbox.regular.has_room(), now);
         if sends_now {
-            self.continue_visit(Afterwards::MayRest, outputs);
+            self.visit().resume(Afterwards::MayRest, outputs);
         } else if self.hold.may_be_held(self.sender.has_retransmitted(), &self.env) && self.has_peers() {
             self.hold.cancel_hold(self.membership.view().ring, &self.env, outputs);
             self.sender.hasten(self.activity(), &self.env);
@@ -771,15 +816,12 @@ impl<M> Ring<M> {
     /// Makes [`Ring::is_confirmed`] wait for the messages that are queued now.
     #[inline]
     pub fn await_confirmation(&mut self) {
-        self.awaits_confirmation = true;
+        self.confirmation.request();
     }
 
     /// Whether all members are known to have the messages that were queued at the last [`Ring::await_confirmation`].
     pub fn is_confirmed(&self) -> bool {
-        if !self.awaits_confirmation {
-            return true;
-        }
-        self.outbox.regular.is_empty() && !self.ordering.has_unstable_from(self.env.me)
+        self.confirmation.is_complete(&self.outbox, &self.ordering, &self.env)
     }
 
     /// The number of frame payloads that wait for the token, and how many more the clients may add.

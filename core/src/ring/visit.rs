@@ -4,7 +4,7 @@
 //! have every frame. A frame is *stable* once all members are known to have it. With fast membership, the token also
 //! renews each member's *lease*: the others' promise not to form a quorate ring without it for a while.
 //!
-//! [`Ring::visit`] runs nine phases. Each depends on an earlier one, so none of them can move:
+//! [`Visit::run`] runs nine phases. Each depends on an earlier one, so none of them can move:
 //!
 //! | phase | why it comes here |
 //! |---|---|
@@ -18,17 +18,24 @@
 //! | 8. finish a recovery | Phases 3 to 7 still act on the ring in recovery, and phase 9 must already see the installed one. |
 //! | 9. release the token | Whether the token may wait here depends on everything above. If visits overlap, it overtakes the new frames of phase 4 (see `overlap`). |
 //!
-//! A token that waits here after its visit (see `hold`) still lets the node send. [`Ring::continue_visit`] then only sends
+//! A token that waits here after its visit (see `hold`) still lets the node send. [`Visit::resume`] then only sends
 //! new frames, updates the aru, and releases the token again. No rotation has passed, so nothing else has changed.
 
 use std::ops::Range;
 
+use super::confirmation::Confirmation;
 use super::congestion::Sent;
-use super::detector::{self, OwnPart, Suspicion};
-use super::env::{log_any, Outputs};
-use super::hold::{Afterwards, Arrival, VisitSummary};
-use super::mutation::Mutation;
-use super::{notices, overlap, Ring};
+use super::deferral::Deferral;
+use super::detector::{self, FailureDetector, OwnPart, Suspicion};
+use super::env::{log_any, Env, Outputs};
+use super::hold::{Afterwards, Arrival, TokenHold, VisitSummary};
+use super::membership::Membership;
+use super::notices::{self, RetransmitLog};
+use super::ordering::Ordering;
+use super::outbox::Outbox;
+use super::overlap;
+use super::send_policy::SendPolicy;
+use super::token_sender::{Activity, TokenSender};
 use crate::output::LogLevel;
 use crate::seq::Seq;
 use crate::time::Span;
@@ -53,48 +60,44 @@ struct Sending {
     new_frames: Range<usize>,
 }
 
-impl<M> Ring<M> {
-    /// Handles an arriving token. Its visit begins now, unless the token is dropped or deferred.
-    pub(super) fn on_token(&mut self, token: Token, outputs: &mut Outputs) {
-        if !self.membership.expects_token(token.ring) {
-            return;
-        }
-        if self.obeys(Mutation::TokenCopies) && self.sender.is_duplicate(token.token_seq) {
-            self.hold.on_duplicate(token.seq, &self.env);
-            return;
-        }
-        let view = self.membership.view();
-        if !self.ordering.is_valid(&token, view.members) {
-            self.bad_frames += 1;
-            return;
-        }
-        let may_throttle = view.operational && self.takes_messages();
-        match self.deferral.admit(token, may_throttle, view.members.len(), &self.env) {
-            Some(token) => self.visit(token, outputs),
-            // The token is back, so the copy that this node has sent needs no retransmission.
-            None => self.sender.stop(),
-        }
-    }
+/// The parts of the ring that a visit uses, borrowed for its duration.
+pub struct Visit<'a, M> {
+    pub env: &'a Env,
+    pub membership: &'a mut Membership,
+    pub detector: &'a mut FailureDetector,
+    pub ordering: &'a mut Ordering<M>,
+    pub outbox: &'a mut Outbox,
+    pub policy: &'a mut SendPolicy,
+    pub deferral: &'a mut Deferral,
+    pub hold: &'a mut TokenHold,
+    pub sender: &'a mut TokenSender,
+    pub confirmation: &'a mut Confirmation,
+    pub retransmit_log: &'a mut RetransmitLog,
+}
 
+impl<M> Visit<'_, M> {
     /// Runs the phases of a visit. The head of this file gives the reason for their order.
-    fn visit(&mut self, mut token: Token, outputs: &mut Outputs) {
+    ///
+    /// # Errors
+    /// The failure that ends the ring. The token then goes no further.
+    pub fn run(&mut self, mut token: Token, outputs: &mut Outputs) -> Result<(), Suspicion> {
         self.measure_rotation(&mut token, outputs);
         self.exchange_feedback(&mut token);
         let previous = self.acknowledge(&token);
         let sending = self.send_frames(&mut token, outputs);
         self.report_in_token(&mut token, sending.backlog);
         if let Some(failure) = self.check_progress(&token, previous.aru, outputs) {
-            self.with_membership(outputs, |membership, call| membership.on_suspicion(failure, call));
-            return;
+            return Err(failure);
         }
         self.renew_leases(&mut token, outputs);
         self.finish_recovery(&mut token, outputs);
         self.release_token(token, previous.stable, sending, outputs);
+        Ok(())
     }
 
     /// Phase 1: tells each part about the rotation that the token has just completed.
     fn measure_rotation(&mut self, token: &mut Token, outputs: &mut Outputs) {
-        let env = &self.env;
+        let env = self.env;
         log_any(outputs, LogLevel::Notice, self.retransmit_log.line(&token.rtr, env.now));
 
         let arrival = self.hold.on_token(token);
@@ -113,7 +116,7 @@ impl<M> Ring<M> {
         if self.sender.is_limited() {
             self.membership.slow_down(self.env.now);
         }
-        self.membership.set_idle(arrival.new_frames == 0 || token.relay, &self.env);
+        self.membership.set_idle(arrival.new_frames == 0 || token.relay, self.env);
     }
 
     /// A damaged counter would circulate for as long as the ring lasts, so it is corrected before its first use.
@@ -124,7 +127,7 @@ impl<M> Ring<M> {
 
     /// Gives congestion control the loss, the time and the load of the rotation.
     fn measure_congestion(&mut self, token: &Token, arrival: Arrival, elapsed: Option<Span>) {
-        let env = &self.env;
+        let env = self.env;
         let position = self.policy.token_position(token, env);
         let loss = self.ordering.count_missing(token.seq, elapsed, position, env);
         let rotation = elapsed.map(|elapsed| self.hold.rotation(elapsed, arrival.rested, loss, env));
@@ -140,7 +143,7 @@ impl<M> Ring<M> {
 
     /// Phase 2: applies the other members' congestion feedback in the token, and adds that of this node.
     fn exchange_feedback(&mut self, token: &mut Token) {
-        let env = &self.env;
+        let env = self.env;
         let missing = self.ordering.missing(self.policy.token_position(token, env));
         self.policy.exchange_feedback(token, missing, self.membership.view(), env);
         if let Some((_, payload)) = self.policy.budget(env) {
@@ -151,21 +154,21 @@ impl<M> Ring<M> {
     /// Phase 3: learns from the token's aru which frames all members have. That releases waiting safe messages.
     fn acknowledge(&mut self, token: &Token) -> PreviousVisit {
         let stable = self.ordering.stable();
-        let aru = self.ordering.on_aru(token.aru, &self.env);
-        self.awaits_confirmation = !self.is_confirmed();
+        let aru = self.ordering.on_aru(token.aru, self.env);
+        self.confirmation.update(self.outbox, self.ordering, self.env);
         PreviousVisit { aru, stable }
     }
 
     /// Phase 4: answers the token's retransmit requests, and sends new frames with the rest of this node's allowance.
     fn send_frames(&mut self, token: &mut Token, outputs: &mut Outputs) -> Sending {
-        let env = &self.env;
+        let env = self.env;
         let view = self.membership.view();
         self.outbox.flush(self.policy.lookahead(env));
-        let backlog = self.ordering.backlog(&self.outbox);
+        let backlog = self.ordering.backlog(self.outbox);
         let allowed = self.policy.allowance(token, backlog, view, env);
 
         // Retransmissions go first, because a missing frame blocks the delivery of all later ones.
-        let limit = self.policy.retransmit_limit(allowed, &self.outbox, env);
+        let limit = self.policy.retransmit_limit(allowed, self.outbox, env);
         let retransmitted = self.ordering.retransmit(token, limit, view, env, outputs);
 
         let start = self.flush_and_mark(token, outputs);
@@ -178,14 +181,14 @@ impl<M> Ring<M> {
     /// visit, so no frame may then stay behind in the forwarder's buffer.
     fn flush_and_mark(&mut self, token: &Token, outputs: &mut Outputs) -> usize {
         if token.overlaps {
-            self.ordering.forwarder.flush(&self.env, outputs);
+            self.ordering.forwarder.flush(self.env, outputs);
         }
         outputs.len()
     }
 
     /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns how many it sent.
     fn send_new_frames(&mut self, token: &mut Token, allowed: u32, earlier: Sent, outputs: &mut Outputs) -> u32 {
-        let env = &self.env;
+        let env = self.env;
         let view = self.membership.view();
         let unstable = token.seq.distance_from(self.ordering.stable());
         let mut limit = self.policy.remaining(allowed, earlier, unstable, env);
@@ -198,14 +201,14 @@ impl<M> Ring<M> {
             self.policy.resume_relaying(token, earlier.frames + frames, env);
         }
         let to = self.policy.destination(frames, self.outbox.is_syncing(), view, env);
-        let new = self.ordering.originate(token, limit, to, &mut self.outbox, env, outputs);
+        let new = self.ordering.originate(token, limit, to, self.outbox, env, outputs);
         self.policy.on_sent(token, earlier, new, self.sends_regular(), env);
         new.frames
     }
 
     /// Phase 5: puts this node's `backlog` and aru into the token, and sizes the send queue for the next visit.
     fn report_in_token(&mut self, token: &mut Token, backlog: u32) {
-        let env = &self.env;
+        let env = self.env;
         let queue_target = self.policy.end_visit(token, backlog, self.outbox.regular.limit(), env);
         self.outbox.regular.set_target(queue_target);
         self.hold.on_sent(self.policy.sent().frames, token, env);
@@ -214,7 +217,7 @@ impl<M> Ring<M> {
 
     /// Phase 6: tells the failure detector whether the aru has advanced. Returns a failure that ends the ring.
     fn check_progress(&mut self, token: &Token, previous_aru: Seq, outputs: &mut Outputs) -> Option<Suspicion> {
-        let env = &self.env;
+        let env = self.env;
         let lagging = detector::lagging_member(token, previous_aru);
         match self.detector.on_visit(lagging, env) {
             // A stall is only explained here. The ring goes on, because the missing frame may still get through.
@@ -235,12 +238,12 @@ impl<M> Ring<M> {
     fn renew_leases(&mut self, token: &mut Token, outputs: &mut Outputs) {
         let has_progressed = self.detector.progress_at() == self.env.now;
         let sent = self.policy.sent().frames;
-        self.membership.on_visit(token, self.ordering.reach(), has_progressed, sent, &self.env, outputs);
+        self.membership.on_visit(token, self.ordering.reach(), has_progressed, sent, self.env, outputs);
     }
 
     /// Phase 8: installs the new ring if this visit completes a recovery. The services then synchronize.
     fn finish_recovery(&mut self, token: &mut Token, outputs: &mut Outputs) {
-        let env = &self.env;
+        let env = self.env;
         let is_complete = self.ordering.advance_recovery(token, env);
         if !is_complete {
             return;
@@ -254,7 +257,7 @@ impl<M> Ring<M> {
 
     /// Phase 9: forwards the token, or lets it wait here for the next message.
     fn release_token(&mut self, mut token: Token, previous_stable: Seq, sending: Sending, outputs: &mut Outputs) {
-        let env = &self.env;
+        let env = self.env;
         let view = self.membership.view();
         token.token_seq = token.token_seq.next();
         self.deferral.pace(self.detector.is_stalled(), self.policy.sent().frames, view.members.len(), env);
@@ -264,7 +267,7 @@ impl<M> Ring<M> {
             has_repairs: sending.retransmitted.frames > 0 || !token.rtr.is_empty(),
             sends_regular: self.sends_regular(),
             is_settled: self.ordering.is_settled(&token),
-            has_spare_share: self.policy.has_spare_share(&self.outbox, env),
+            has_spare_share: self.policy.has_spare_share(self.outbox, env),
             others_wait: token.backlog != sending.backlog,
             rotation: self.policy.base_rotation(),
         };
@@ -280,40 +283,46 @@ impl<M> Ring<M> {
     }
 
     /// Sends the queued messages with the token, if it waits here. The token then goes on, unless it may rest again.
-    pub(super) fn continue_visit(&mut self, mut afterwards: Afterwards, outputs: &mut Outputs) {
+    pub fn resume(&mut self, mut afterwards: Afterwards, outputs: &mut Outputs) {
         let Some(mut token) = self.hold.take(self.env.now) else { return };
 
         self.outbox.flush(usize::MAX);
         self.policy.expire(self.env.now);
-        let backlog = self.ordering.backlog(&self.outbox);
-        let allowed = self.policy.allowance(&token, backlog, self.membership.view(), &self.env);
+        let backlog = self.ordering.backlog(self.outbox);
+        let allowed = self.policy.allowance(&token, backlog, self.membership.view(), self.env);
         let sent = self.send_new_frames(&mut token, allowed, self.policy.sent(), outputs);
 
-        self.hold.on_sent(sent, &mut token, &self.env);
+        self.hold.on_sent(sent, &mut token, self.env);
         if sent > 0 {
-            self.ordering.update_aru(&mut token, &self.env);
+            self.ordering.update_aru(&mut token, self.env);
         }
 
         // Both a further share of the window and a safe message need another rotation.
-        if !self.policy.has_spare_share(&self.outbox, &self.env) || self.ordering.awaits_safe() {
+        if !self.policy.has_spare_share(self.outbox, self.env) || self.ordering.awaits_safe() {
             afterwards = Afterwards::Forward;
         }
-        match self.hold.keep_resting(token, afterwards, &self.env) {
+        match self.hold.keep_resting(token, afterwards, self.env) {
             Some(token) => self.forward_token(&token, outputs),
             None => self.keep_token(outputs),
         }
     }
 
     /// Sends the token to the successor, after the relayed frames that are still buffered.
-    pub(super) fn forward_token(&mut self, token: &Token, outputs: &mut Outputs) {
-        self.ordering.forwarder.flush(&self.env, outputs);
+    pub fn forward_token(&mut self, token: &Token, outputs: &mut Outputs) {
+        self.ordering.forwarder.flush(self.env, outputs);
         let members = self.membership.view().members;
-        self.sender.forward(token, members, self.activity(), &self.env, outputs);
+        let activity = Activity::of(self.hold.is_idle(), self.policy.is_loaded());
+        self.sender.forward(token, members, activity, self.env, outputs);
     }
 
     /// The token waits here. The buffered frames must not wait with it, and no token is left to retransmit.
     fn keep_token(&mut self, outputs: &mut Outputs) {
-        self.ordering.forwarder.flush(&self.env, outputs);
+        self.ordering.forwarder.flush(self.env, outputs);
         self.sender.stop();
+    }
+
+    /// Whether client messages may leave: the ring is operational, and its services have synchronized.
+    fn sends_regular(&self) -> bool {
+        self.membership.is_operational() && !self.outbox.is_syncing()
     }
 }

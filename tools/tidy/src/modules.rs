@@ -34,7 +34,7 @@ const RING: &[&str] = &[
     "notices",
     "outbox detector deferral hold token_sender",
     "ordering",
-    "send_policy membership",
+    "send_policy membership confirmation",
     "visit",
     "tests",
 ];
