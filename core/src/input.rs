@@ -7,6 +7,7 @@ use evensong_proto::ids::ClientId;
 use evensong_proto::{coded, Service, Value};
 
 use crate::config::NodeConfig;
+use crate::debug::Topics;
 use crate::links::Link;
 use crate::output::{CryptoPhase, Salt};
 use crate::run::Run;
@@ -32,6 +33,8 @@ pub enum Input {
     },
     /// The configuration changed at run time.
     Reconfigure(Box<NodeConfig>),
+    /// The caller wants the debug events of these topics from now on. At first it gets none.
+    Debug(Topics),
     /// A client connected.
     Connect {
         /// The client's id.

@@ -7,6 +7,7 @@
 
 pub mod config;
 pub mod containment;
+pub mod debug;
 pub mod features;
 pub mod flight;
 pub mod flow;

@@ -14,6 +14,7 @@
 
 mod budget;
 mod control;
+mod explain;
 mod meter;
 mod monitor;
 mod multicast;
@@ -38,6 +39,7 @@ use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{Payload, Request, Service, TotemConfchg};
 
 use self::control::Control;
+use self::explain::VotesLog;
 use self::monitor::{Monitor, MonitorState};
 use self::multicast::Multicast;
 use self::service_sync::{Progress, ServiceSync};
@@ -46,6 +48,7 @@ use self::shared::Shared;
 use self::statistics::Statistics;
 pub use self::unsent::Sender;
 use crate::config::NodeConfig;
+use crate::debug::Topics;
 use crate::flow::wire::FlowMessage;
 use crate::flow::{self, Flow};
 use crate::health::Report;
@@ -97,7 +100,7 @@ impl Node {
         self.begin_call(now);
         let Node { shared, flow, multicast, control, .. } = self;
         match input {
-            // These three inputs deliver nothing. They return early, because `drain_ring` would start the services'
+            // These four inputs deliver nothing. They return early, because `drain_ring` would start the services'
             // bulk traffic, which may be waiting for a tick (see `Control::send_bulk`).
             Input::ReaderLevel { client, level } => {
                 flow.on_level(client, level, &mut multicast.environment(shared));
@@ -110,6 +113,10 @@ impl Node {
             Input::CheckHealth => {
                 let report = Box::new(self.report());
                 self.shared.outputs.push_back(Output::Health(report));
+                return;
+            }
+            Input::Debug(topics) => {
+                self.set_debug(topics);
                 return;
             }
 
@@ -209,6 +216,18 @@ impl Node {
         self.control.call_each(&mut self.shared, |service, context| service.start(context));
         self.update_quorum_rule();
         self.shared.ring.start(self.shared.now, &mut self.shared.outputs);
+    }
+
+    /// Switches topics of the debug log. The parts forget what they have reported, because they have not followed the
+    /// changes of a topic that was off.
+    fn set_debug(&mut self, topics: Topics) {
+        if topics == self.shared.ring.debug() {
+            return;
+        }
+        self.shared.ring.set_debug(topics);
+        self.multicast.cpg.debug = topics;
+        self.flow.reset_explained();
+        self.control.votes_log = VotesLog::default();
     }
 
     fn connect(&mut self, client: ClientId, service: Service, pid: u32) {
@@ -589,6 +608,7 @@ impl Node {
     /// ring, and the regular one starts the new ring and its service synchronization.
     fn on_config(&mut self, change: &Arc<TotemConfchg>) {
         self.flow.on_config(change);
+        self.flow.explain(&mut self.multicast.environment(&mut self.shared));
         self.multicast.cpg.on_config(change);
         self.multicast.evs.on_config(change, &mut self.shared.outputs);
         if change.transitional {
@@ -619,7 +639,7 @@ impl Node {
     fn start_sync(&mut self, change: &Arc<TotemConfchg>) {
         self.update_quorum_rule();
         self.follow_suspension();
-        self.sync.start(change, &self.control.registry);
+        self.sync.start(change, &self.control.registry, &mut self.shared);
         self.advance_sync();
         if change.members.len() == 1 {
             self.statistics.meter.forget_token();

@@ -9,6 +9,7 @@ use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
 
 use crate::config::Inherited;
+use crate::debug::DebugEvent;
 use crate::health::Report;
 use crate::observation::Observation;
 use crate::run::Run;
@@ -171,6 +172,8 @@ pub enum Output {
     Recover(Recovery),
     /// Write a log line.
     Log(Box<LogEvent>),
+    /// An event for the debug log, of a topic that `Input::Debug` has named.
+    Debug(Box<DebugEvent>),
     /// An event for the daemon's diagnosis and history.
     Observed(Box<Observation>),
     /// Replace the instructions of the sentinel process.
@@ -180,6 +183,12 @@ pub enum Output {
 impl From<Observation> for Output {
     fn from(observation: Observation) -> Output {
         Output::Observed(Box::new(observation))
+    }
+}
+
+impl From<DebugEvent> for Output {
+    fn from(event: DebugEvent) -> Output {
+        Output::Debug(Box::new(event))
     }
 }
 
@@ -309,7 +318,7 @@ pub enum LogLevel {
     Notice,
     /// Informational.
     Info,
-    /// For developers.
+    /// An explanation, for finding a fault.
     Debug,
 }
 

@@ -39,6 +39,7 @@ mod clients;
 mod clock;
 mod delays;
 mod duty_cycle;
+mod explain;
 mod iteration;
 mod key;
 mod neighbour;
@@ -252,6 +253,7 @@ impl<S: Environment> EventLoop<S> {
     }
 
     fn start(&mut self) -> io::Result<()> {
+        self.switch_debug_topics();
         self.start_sentinel();
         self.tick_transport();
         self.input(Input::Start);
@@ -386,6 +388,12 @@ impl<S: Environment> EventLoop<S> {
         self.node.handle(input, now.core);
         self.route();
         self.apply_effects();
+    }
+
+    /// Tells the node which topics of the debug log are on. This input has no outputs.
+    fn switch_debug_topics(&mut self) {
+        let now = self.now();
+        self.node.handle(Input::Debug(log::debug::topics()), now.core);
     }
 
     /// Takes the node's outputs, which must carry no payload of a client. Replies and events go to the IPC server at

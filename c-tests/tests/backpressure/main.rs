@@ -11,6 +11,7 @@ mod blocking;
 mod buffering;
 mod callbacks;
 mod client;
+mod debug_log;
 mod limits;
 mod queued;
 mod scheduling;

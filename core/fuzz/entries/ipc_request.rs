@@ -227,6 +227,7 @@ impl Run {
                 | Output::Sentinel(_)
                 | Output::Session(_)
                 | Output::Observed(_)
+                | Output::Debug(_)
                 | Output::Health(_)
                 | Output::Log(_) => continue,
                 Output::Shutdown { .. }

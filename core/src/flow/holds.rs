@@ -115,6 +115,14 @@ impl Holds {
         self.by_node.get(&node).map(|holds| holds.keys().copied().collect()).unwrap_or_default()
     }
 
+    /// The node, process and group of each blocking hold.
+    pub fn blocking(&self) -> impl Iterator<Item = (NodeId, u32, GroupKey)> + '_ {
+        self.by_node.iter().flat_map(|(node, holds)| {
+            let blocking = holds.keys().filter(|hold| hold.pressure == Pressure::Block);
+            blocking.map(|hold| (*node, hold.pid, hold.group))
+        })
+    }
+
     /// Replaces the holds of a node; true if they have changed.
     pub fn replace(&mut self, node: NodeId, holds: &[Hold]) -> bool {
         self.serial += 1;

@@ -17,6 +17,7 @@
 mod allowance;
 mod announcer;
 mod environment;
+mod explain;
 mod holds;
 mod meter;
 mod reader;
@@ -35,6 +36,7 @@ use evensong_proto::{Part, Request, TotemConfchg};
 use self::allowance::Allowance;
 use self::announcer::Announcer;
 pub(crate) use self::environment::Environment;
+use self::explain::Explained;
 use self::holds::{Blocker, GroupKey, Hold, Holds, HOLDS_MAX};
 use self::reader::{Pressure, Reader};
 use self::scheduler::Scheduler;
@@ -110,6 +112,7 @@ pub(crate) struct Flow {
     /// clients, between 1 and `CONTENTION_MAX`.
     contention: u64,
     logged: Option<Instant>,
+    explained: Explained,
 }
 
 impl Flow {
@@ -129,6 +132,7 @@ impl Flow {
             throttling_reader: None,
             contention: 1,
             logged: None,
+            explained: Explained::default(),
         }
     }
 
@@ -374,6 +378,7 @@ impl Flow {
         if holds_token {
             self.demand(id, node);
         }
+        self.explain(node);
         debug_assert!(pressure.is_some() || !self.local.contains_key(&id), "a caught-up reader must have no holds");
     }
 
@@ -401,6 +406,7 @@ impl Flow {
             FlowMessage::Holds(holds) => drop(self.holds.replace(origin, holds)),
             FlowMessage::Waiting(groups) => self.on_waiting(groups, node),
         }
+        self.explain(node);
     }
 
     /// Decides on a request that must `wait`. A call is refused only after it has waited too long, whereas corosync
@@ -435,6 +441,7 @@ impl Flow {
     /// also tells the group's readers on all nodes that a sender is waiting.
     #[cold]
     fn on_blocked(&mut self, id: ClientId, blocker: Option<Blocker>, node: &mut Environment<'_>) {
+        self.explain_blocked(id, blocker, node);
         let now = node.now;
         let Some(Client { pid, sender, .. }) = self.clients.get_mut(id) else { return };
         if self.logged.is_none_or(|at| now.since(at) >= LOG_EVERY) && sender.may_log(now) {
@@ -453,6 +460,7 @@ impl Flow {
         if let Some(Blocker { group, .. }) = blocker.filter(|_| sender.is_wait_report_due(now)) {
             self.announcer.waiting(group);
             self.on_waiting(&[group], node);
+            self.explain(node);
         }
     }
 
@@ -493,6 +501,7 @@ impl Flow {
         if self.throttling_reader.take_if(|other| *other == client).is_some() {
             node.ring.throttle_token(false, node.now);
         }
+        self.explain(node);
     }
 
     fn disconnect(&mut self, client: ClientId, reason: String, node: &mut Environment<'_>) {

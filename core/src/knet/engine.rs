@@ -11,6 +11,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::batch::{advance, Batch};
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
+use super::explain::explain;
 use super::heartbeat::{PingThrottle, SAME_TOKEN_DELAY};
 use super::host::{Arrival, Host};
 use super::link::Link;
@@ -18,6 +19,7 @@ use super::session::Serial;
 use super::settings::Settings;
 use super::wire::{Body, Data, Packet, Rejected, DATA_HEADER, HEADER_MAX};
 use super::{OpenedPacket, Overhead, Protection, FRAME_MAX, LINKS_MAX};
+use crate::debug::LinkEvent;
 use crate::run::Run;
 use crate::stats::knet::{DropCounters, KnetStats, LinkCounters};
 use crate::time::{Instant, Span};
@@ -429,6 +431,11 @@ impl Engine {
     /// Takes the next event.
     pub fn poll_event(&mut self) -> Option<Event> {
         self.local.events.pop_front()
+    }
+
+    /// The evidence for an event that [`Engine::poll_event`] has just returned, for the debug log.
+    pub fn explain(&self, event: Event, now: Instant) -> Option<LinkEvent> {
+        explain(event, &self.hosts, &self.local.settings, now)
     }
 
     /// Whether a peer has a usable link.

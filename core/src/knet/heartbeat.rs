@@ -145,6 +145,16 @@ impl Heartbeat {
         self.pings.answered()
     }
 
+    /// When the latest pong arrived.
+    pub fn last_pong(&self) -> Instant {
+        self.last_pong
+    }
+
+    /// The round trip of that pong.
+    pub fn round_trip(&self) -> Span {
+        self.round_trip.latest()
+    }
+
     /// The time after which a pong is overdue: four round trips, but at least [`OVERDUE_MIN`].
     fn overdue_after(&self) -> Span {
         OVERDUE_MIN.max(self.round_trip.latest() * 4)

@@ -50,6 +50,8 @@ pub(super) struct Link {
     pub sent_large: bool,
     /// When `sent_large` last triggered a check of the MTU.
     verified: Instant,
+    /// When the peer's latest ping arrived.
+    pub pinged: Option<Instant>,
     /// The mean round-trip time in nanoseconds.
     latency: u64,
     /// The time of the last pong, and the value of [`Local::carried`] at that time.
@@ -69,6 +71,7 @@ impl Link {
             counters: LinkCounters { down_count: 1, ..LinkCounters::default() },
             sent_large: false,
             verified: Instant(0),
+            pinged: None,
             latency: 0,
             carried: (Instant(0), 0),
             reported: Reported { up: false, failing: false, impaired: false, valid: true, mtu: 0, black_hole: None },
@@ -164,6 +167,7 @@ impl Link {
             Body::Ping(ping) => {
                 self.send(Kind::Pong, Body::Pong(ping), local);
                 self.heartbeat.on_activity();
+                self.pinged = Some(now);
                 Kind::Ping
             }
             Body::Pong(pong) => {

@@ -15,6 +15,7 @@ mod dedup;
 mod derived;
 mod engine;
 mod event;
+mod explain;
 mod heartbeat;
 mod host;
 mod keyring;

@@ -238,6 +238,42 @@ fn data_is_sent_to_a_silent_peer_during_the_grace_period() {
     assert_eq!(pair.send(0, b"data"), []);
 }
 
+/// Runs the pair for this long, and returns the debug lines of its first engine.
+fn explained(pair: &mut Pair, ms: usize) -> String {
+    let mut lines = String::new();
+    for _ in 0..ms {
+        pair.run(1);
+        for event in pair.events() {
+            lines.extend(pair.engines[0].explain(event, pair.now).map(|evidence| format!("{evidence}\n")));
+        }
+    }
+    lines
+}
+
+#[test]
+fn the_debug_log_tells_a_one_way_cut_from_a_full_one_and_shows_the_choice_of_a_link() {
+    for (loss, is_one_way) in [([100, 0], true), ([100, 100], false), ([0, 100], false)] {
+        let mut pair = Pair::new(Policy::Passive);
+        pair.events();
+        pair.loss[0] = loss;
+        let lines = explained(&mut pair, 2000);
+        assert!(lines.contains("Link 0 to node 2 last answered a ping"), "{lines}");
+        assert_eq!(lines.contains("packets arrive from that node, but probably not at it"), is_one_way, "{lines}");
+        assert!(lines.contains("; link 0 (priority 1) is down; link 1 (priority 1) is good"), "{lines}");
+    }
+}
+
+#[test]
+fn the_debug_log_gives_the_reason_for_a_lower_mtu_and_is_quiet_during_later_searches() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.events();
+    pair.path_mtu[0] = 1234;
+    pair.send(0, &[1; 5000]);
+    let lines = explained(&mut pair, 4000);
+    assert!(lines.contains("Link 0 to node 2 uses a path MTU of 1234 bytes: larger probes are lost"), "{lines}");
+    assert_eq!(explained(&mut pair, 32_000), "");
+}
+
 #[test]
 fn a_new_black_hole_is_found_while_large_frames_are_sent() {
     let mut pair = Pair::new(Policy::Passive);

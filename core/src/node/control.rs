@@ -4,9 +4,11 @@ use evensong_proto::control::ControlRequest;
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
 
+use super::explain::VotesLog;
 use super::shared::Shared;
 use super::traffic;
 use crate::config::NodeConfig;
+use crate::debug::Topic;
 use crate::health::Refusal;
 use crate::links::Link;
 use crate::output::{LogLevel, Output};
@@ -26,6 +28,7 @@ pub struct Control {
     pub registry: Registry,
     pub maps: Maps,
     pub links: Vec<Link>,
+    pub votes_log: VotesLog,
     /// Service messages that were sent during synchronization and are not yet delivered, except those that their
     /// service sends again in every synchronization.
     undelivered: Vec<Outgoing>,
@@ -41,6 +44,7 @@ impl Control {
             registry: Registry::new(config),
             maps: Maps::default(),
             links: Vec::new(),
+            votes_log: VotesLog::default(),
             undelivered: Vec::new(),
             bulk_visit: Seq(0),
             bulk_due: false,
@@ -64,6 +68,9 @@ impl Control {
         };
         let result = work(&mut self.registry, &mut context);
         self.registry.settle(&mut context);
+        if shared.ring.debug().has(Topic::Votes) {
+            self.votes_log.follow(self.registry.instance(), shared);
+        }
         if self.registry.demand().busy {
             shared.budget.exhaust();
         }

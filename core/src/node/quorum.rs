@@ -5,7 +5,9 @@
 //! quorum that the votes give. A node *steps down* on its old ring when other nodes may soon be quorate without it. And
 //! a new ring *withholds* its quorum while an absent node may still count on the vote of one of its members.
 
+use super::shared::Shared;
 use super::Node;
+use crate::debug::{DebugEvent, MembershipEvent, Topic};
 use crate::service::votequorum::{self, Votequorum};
 use crate::wire::service::Incoming;
 
@@ -46,9 +48,24 @@ impl Node {
             return;
         }
         self.is_suspended = suspends;
+        self.explain_suspension();
         self.control.call(&mut self.shared, |registry, context| {
             registry.instance_mut::<Votequorum>().suspend(suspends, context);
         });
         self.update_quorum_rule();
+    }
+
+    #[cold]
+    fn explain_suspension(&mut self) {
+        let Shared { ring, outputs, config, now, .. } = &mut self.shared;
+        // A suspension has no effect without a quorum provider.
+        if !ring.debug().has(Topic::Membership) || !config.quorum.votequorum {
+            return;
+        }
+        let event = match ring.membership().suspension(*now) {
+            Some(suspension) => MembershipEvent::Suspended(suspension),
+            None => MembershipEvent::SuspensionEnded,
+        };
+        outputs.push_back(DebugEvent::Membership(event).into());
     }
 }

@@ -12,6 +12,7 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::TotemConfchg;
 
 use super::control::Control;
+use super::explain::SyncLog;
 use super::shared::Shared;
 use crate::config::DataPath;
 use crate::flow::Flow;
@@ -60,19 +61,22 @@ pub struct ServiceSync {
     deadline: Option<Instant>,
     /// Whether all members have sent a salt, so that the ring gets session keys.
     has_session: bool,
+    log: SyncLog,
 }
 
 impl ServiceSync {
     /// A transitional configuration aborts the synchronization.
     pub fn abort(&mut self, shared: &mut Shared) {
         shared.is_past_last_barrier = false;
+        self.log.on_abort(|| self.barriers.missing(), shared);
         self.barriers.abort();
         self.steps.clear();
         (self.current, self.deadline) = (None, None);
     }
 
     /// Starts to synchronize a regular configuration.
-    pub fn start(&mut self, change: &TotemConfchg, registry: &Registry) {
+    pub fn start(&mut self, change: &TotemConfchg, registry: &Registry, shared: &mut Shared) {
+        self.log.on_start(change.ring, &change.members, shared);
         let services: Vec<u32> = SERVICES.into_iter().chain(registry.in_sync()).collect();
         self.steps = self.barriers.start(change.ring, &change.members, &services).into();
     }
@@ -118,12 +122,14 @@ impl ServiceSync {
         while self.current.is_none_or(|service| control.registry.is_sync_complete(service)) {
             let Some(step) = self.steps.pop_front() else { break };
             progress = Progress::Advanced;
+            self.log.on_progress(shared);
             match step {
                 Step::Send(message) => {
                     send(shared, |out| message.encode(out));
                     shared.is_past_last_barrier = self.barriers.is_at_last_service();
                 }
                 Step::Process(service) => {
+                    self.log.on_step_done(Some(service), shared);
                     self.current = Some(service);
                     process(service, cpg, control, shared);
                 }
@@ -141,11 +147,16 @@ impl ServiceSync {
                     control.call(shared, |registry, context| registry.activate(service, context))
                 }
                 Step::Done => {
+                    self.log.on_step_done(None, shared);
                     (self.current, self.deadline) = (None, None);
                     complete(control, shared);
                     progress = Progress::Completed;
                 }
             }
+        }
+        // Steps remain only if the current service is not complete, and only votequorum can be so, for its device.
+        if self.has_steps() {
+            self.log.on_device_wait(shared);
         }
         progress
     }
@@ -153,6 +164,7 @@ impl ServiceSync {
     /// Forms a new ring if synchronization has timed out. One corrupt message can stall it, and with it all clients,
     /// while the token circulates and no node sees a failure.
     pub fn tick(&mut self, shared: &mut Shared) {
+        self.log.tick(|| self.barriers.missing(), shared);
         if self.deadline.take_if(|at| *at <= shared.now).is_none() {
             return;
         }
@@ -170,7 +182,11 @@ impl ServiceSync {
                 shared.negotiation.on_service_listed(origin, *ring);
             }
         }
-        self.steps.extend(self.barriers.take(origin, message));
+        let steps = self.barriers.take(origin, message);
+        if !steps.is_empty() {
+            self.log.on_last_message(origin);
+        }
+        self.steps.extend(steps);
     }
 
     /// Handles the service messages that exist only during synchronization: announcements, salts and cpg's lists.

@@ -9,6 +9,7 @@ use evensong_proto::ids::{NodeId, RingId};
 use super::mutation::Rules;
 use super::terms::Terms;
 use crate::config::{DataPath, FailureConfig, NodeConfig, TotemConfig};
+use crate::debug::Topics;
 use crate::features::RingFeatures;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::run::Run;
@@ -56,6 +57,8 @@ pub struct Env {
     pub features: RingFeatures,
     /// The protocol rules that are disabled, and where sequence numbers start (see `mutation`).
     pub(super) rules: Rules,
+    /// The topics of the debug log that are on.
+    pub debug: Topics,
     pub now: Instant,
 }
 
@@ -75,14 +78,15 @@ impl Env {
             always_frame: config.always_frame,
             features: RingFeatures::default(),
             rules: Rules::default(),
+            debug: Topics::default(),
             now: Instant(0),
         }
     }
 
     /// Applies a new configuration. Returns false if the nodelist has a new size and no timeout a new setting.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) -> bool {
-        let Env { features, rules, terms, nodes, configured, .. } = *self;
-        *self = Env { now, features, rules, ..Env::new(config) };
+        let Env { features, rules, debug, terms, nodes, configured, .. } = *self;
+        *self = Env { now, features, rules, debug, ..Env::new(config) };
         self.set_terms(terms);
         let settings = |config: TotemConfig| config.failure.map(|failure| failure.settings);
         nodes == self.nodes || settings(configured) != settings(self.configured)

@@ -38,11 +38,12 @@
 //! | `admission` | Foreign nodes are checked, and rings merge. |
 //!
 //! `statuses` passes the status frames to these parts. `Monitor::reject` is the only way to reject a member, and its
-//! `Cause` names the proof, timeout or setting that allows it.
+//! `Cause` names the proof, timeout or setting that allows it. `explain` reports all of this to the debug log.
 
 mod admission;
 mod cause;
 mod contact;
+mod explain;
 mod lease;
 mod monitor;
 mod report;
@@ -57,6 +58,7 @@ use self::admission::Admission;
 use self::cause::Cause;
 use self::contact::exchange::Exchange;
 use self::contact::peers::Peers;
+use self::explain::Explained;
 use self::monitor::Monitor;
 pub use self::monitor::SyncWait;
 use self::totem::gather::Withdrawal;
@@ -72,6 +74,7 @@ use super::number;
 use super::ordering::Reach;
 use super::timer::Timer;
 use crate::config::{Inherited, NodeConfig};
+use crate::debug::GatherReason;
 use crate::health::Disruptions;
 use crate::output::LogLevel;
 use crate::stats::RingCounters;
@@ -115,6 +118,7 @@ pub struct Membership {
     leaves: Leaves,
     disruptions: Disruptions,
     counters: RingCounters,
+    explained: Explained,
 }
 
 impl Membership {
@@ -216,15 +220,15 @@ impl Membership {
         }
         let inherited = std::mem::take(&mut self.inherited);
         self.monitor.leases.inherit(inherited, call.env.now);
-        Some(self.enter_gather(call))
+        Some(self.enter_gather(GatherReason::Start, call))
     }
 
     /// Ends an operational ring and starts to form a new one.
-    pub fn re_form(&mut self, call: &mut Call<'_>) -> Option<Transition> {
+    pub fn re_form(&mut self, reason: GatherReason, call: &mut Call<'_>) -> Option<Transition> {
         if !self.is_operational() {
             return None;
         }
-        Some(self.enter_gather(call))
+        Some(self.enter_gather(reason, call))
     }
 
     /// Sends the leave message, which is a join that lists its sender as failed, and stops permanently.
@@ -342,13 +346,13 @@ impl Membership {
     }
 
     pub fn on_suspicion(&mut self, suspicion: Suspicion, call: &mut Call<'_>) -> Option<Transition> {
-        let reason = match suspicion {
+        let (reason, timeout) = match suspicion {
             // A leased ring detects failures by its leases, so a token timeout does not end it.
             Suspicion::TokenTimeout if self.is_closed() && self.monitor.leases.ring == self.ring => {
                 return Some(Transition::AwaitToken)
             }
-            Suspicion::TokenTimeout => "token timeout",
-            Suspicion::HeartbeatTimeout => "heartbeat timeout",
+            Suspicion::TokenTimeout => (GatherReason::TokenTimeout, "token timeout"),
+            Suspicion::HeartbeatTimeout => (GatherReason::HeartbeatTimeout, "heartbeat timeout"),
             Suspicion::FailedToReceive { rotations } => {
                 let text = notices::failed_to_receive(self.ring, call.entry.aru.next(), rotations);
                 log(call.outputs, LogLevel::Error, text);
@@ -365,27 +369,27 @@ impl Membership {
         match self.state {
             State::Synchronizing | State::Settled if self.members.len() > 1 => {
                 self.counters.token_lost += 1;
-                let text = format!("A processor failed, forming new configuration ({reason})");
+                let text = format!("A processor failed, forming new configuration ({timeout})");
                 log(call.outputs, LogLevel::Warning, text);
             }
             State::Commit(_) => self.counters.commit_lost += 1,
             State::Recovery { .. } => self.counters.recovery_lost += 1,
             _ => return None,
         }
-        Some(self.enter_gather(call))
+        Some(self.enter_gather(reason, call))
     }
 
     fn on_demand(&mut self, demand: Demand, call: &mut Call<'_>) -> Option<Transition> {
-        let ends_ring = self.is_operational() && matches!(demand, Demand::Gather | Demand::Resign);
+        let ends_ring = self.is_operational() && matches!(demand, Demand::Gather(_) | Demand::Resign);
         if ends_ring && self.monitor.leases.has_failed(&self.members) {
             self.counters.token_lost += 1;
         }
 
         let is_gathering = self.state == State::Gather;
         match demand {
-            Demand::Gather | Demand::Review if is_gathering => self.review(call),
+            Demand::Gather(_) | Demand::Review if is_gathering => self.review(call),
             Demand::Review => None,
-            Demand::Gather => Some(self.enter_gather(call)),
+            Demand::Gather(reason) => Some(self.enter_gather(reason, call)),
             Demand::Refuse => {
                 let refused = if self.is_closed() { self.round.awaited(call.env.me).collect() } else { Vec::new() };
                 let demand = self.reject_members(|node| refused.contains(&node), Cause::Omitted, call)?;
@@ -426,7 +430,7 @@ impl Membership {
         if let Some(timeout) = self.round.expire_consensus(due, env) {
             self.counters.disagreed += 1;
             return match timeout {
-                ConsensusTimeout::Restart => Some(self.enter_gather(call)),
+                ConsensusTimeout::Restart => Some(self.enter_gather(GatherReason::ConsensusTimeout, call)),
                 ConsensusTimeout::AwaitCommit => None,
             };
         }
@@ -466,7 +470,7 @@ impl Membership {
             return None;
         }
         self.disruptions.plan();
-        Some(Demand::Gather)
+        Some(Demand::Gather(GatherReason::NewTimeouts))
     }
 
     fn notice_pause(&mut self, env: &Env) {

@@ -54,6 +54,7 @@ use self::send_policy::SendPolicy;
 use self::token_sender::{Activity, TokenSender};
 use self::visit::Visit;
 use crate::config::{payload_limit, NodeConfig};
+use crate::debug::{GatherReason, Topics};
 use crate::features::RingFeatures;
 use crate::frames::Found;
 use crate::health::Fault;
@@ -131,17 +132,18 @@ impl<M> Ring<M> {
         self.stop_token();
     }
 
-    /// Ends an operational ring and forms a new one.
+    /// Ends an operational ring whose service synchronization has timed out, and forms a new one.
     pub fn form_new_ring(&mut self, now: Instant, outputs: &mut Outputs) {
         self.env.now = now;
-        self.with_membership(outputs, Membership::re_form);
+        self.with_membership(outputs, |membership, call| membership.re_form(GatherReason::SyncTimeout, call));
     }
 
     /// Like [`Ring::form_new_ring`], for a reason other than a fault of the ring.
     pub fn form_planned_ring(&mut self, now: Instant, outputs: &mut Outputs) {
         if self.membership.is_operational() {
             self.membership.disruptions_mut().plan();
-            self.form_new_ring(now, outputs);
+            self.env.now = now;
+            self.with_membership(outputs, |membership, call| membership.re_form(GatherReason::Requested, call));
         }
     }
 
@@ -155,6 +157,12 @@ impl<M> Ring<M> {
         self.hold.reconfigure(&self.env);
         self.policy.frame_size.configured = config.frame_size;
         self.apply_frame_size();
+    }
+
+    /// Sets the topics of the debug log that are on.
+    pub fn set_debug(&mut self, topics: Topics) {
+        self.env.debug = topics;
+        self.membership.reset_explained();
     }
 
     /// Sets the largest frame that the transport sends in one datagram.
@@ -760,6 +768,12 @@ impl<M> Ring<M> {
     #[inline]
     pub fn has_room(&self) -> bool {
         self.takes_messages() && self.outbox.regular.has_room()
+    }
+
+    /// The topics of the debug log that are on.
+    #[inline]
+    pub fn debug(&self) -> Topics {
+        self.env.debug
     }
 
     /// Whether a rule is in effect. A `Mutation` names a rule that the simulator can disable, to test its own checks.

@@ -14,7 +14,7 @@ use nix::sys::epoll::EpollFlags;
 use nix::unistd::geteuid;
 
 use super::key::Key;
-use super::{Environment, EventLoop};
+use super::{explain, Environment, EventLoop};
 use crate::failures::{self, Operation};
 use crate::history::{event, Record};
 use crate::ipc::{Accepted, Gate, Liveness, Load, Now, Progress, Served};
@@ -94,6 +94,7 @@ impl<S: Environment> EventLoop<S> {
             failures::record(Operation::Accept, error);
             return self.refused(&format!("Cannot watch the connection of process {peer_pid}: {error}"));
         }
+        explain::connected(id, &stats, pid, uid);
         self.input(Input::Connect { client: id, service, pid });
         if service == Service::Cmap && (uid == 0 || uid == geteuid().as_raw()) {
             self.input(Input::Privileged { client: id });
@@ -291,6 +292,7 @@ impl<S: Environment> EventLoop<S> {
         self.active.remove(id);
         self.leaving.retain(|leaving| leaving.client != id);
         let Some(stats) = self.ipc.clients.remove(id).map(|client| client.stats()) else { return };
+        explain::disconnected(id, &stats);
         let mut edits = self.outputs.ipc_keys.disconnected(id, &stats);
         if self.node.tracks_stats() {
             edits.extend(self.outputs.ipc_keys.totals(&self.ipc));

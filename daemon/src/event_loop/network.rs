@@ -12,7 +12,7 @@ use super::{send_outbox, Environment, EventLoop};
 use crate::effects::Effects;
 use crate::health::LivenessSign;
 use crate::ipc::{Now, Submitted};
-use crate::log::flight::{Direction, Traffic};
+use crate::log::flight::{trace, Direction, Traffic};
 use crate::net::{Event, OffloadGuard, Outbox, Transport};
 use crate::stats;
 
@@ -70,6 +70,7 @@ impl Network {
         }
         for (to, run) in outbox.runs() {
             run.frames().for_each(|frame| self.sent.note(Direction::Out(*to), frame));
+            trace(Direction::Out(*to), run);
         }
         self.offload.send(outbox, Instant::now(), |part| {
             let batches = self.net.stats().runs;
@@ -163,6 +164,7 @@ impl<S: Environment> EventLoop<S> {
                 network.arrived.note(Direction::In, frame);
             }
         }
+        trace(Direction::In, &run);
         if let Some((node, sign)) = LivenessSign::of(run.frame(0)) {
             self.outputs.health.with(|health| health.on_sign(node, sign, now.system));
         }

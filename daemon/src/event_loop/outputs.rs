@@ -16,6 +16,7 @@ use super::network::Network;
 use crate::effects::{Effects, Stop};
 use crate::health::{Guarded, Health};
 use crate::ipc::{Burst, Event, Fault, Fragment, Router, Server, Submitted};
+use crate::log::debug;
 use crate::stats::{longest_iteration, HealthKeys, IpcKeys};
 
 /// The destination of all outputs.
@@ -92,6 +93,7 @@ impl Outputs {
                 }
                 Output::Health(report) => self.report = Some(report),
                 Output::Log(event) => effects.log.push(*event),
+                Output::Debug(event) => effects.log.extend(debug::line(&event)),
                 Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
                 Output::StorePromises(promises) => effects.promises = Some(promises),
                 Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),

@@ -6,6 +6,7 @@ use std::time::Instant;
 use evensong_core::input::{Input, Reload};
 use evensong_core::output::{LogLevel, RuntimeSetting, Salt};
 
+use super::explain::ReloadedKeys;
 use super::key::Key;
 use super::network::Network;
 use super::{statistics, Environment, EventLoop};
@@ -50,9 +51,12 @@ impl<S: Environment> EventLoop<S> {
                 network.net.confirm_crypto(phase, Instant::now());
             }
         }
-        for follower in self.outputs.effects.followers.drain(..) {
+        for follower in std::mem::take(&mut self.outputs.effects.followers) {
             match follower {
-                RuntimeSetting::Log => self.env.apply_log_settings(self.node.map()),
+                RuntimeSetting::Log => {
+                    self.env.apply_log_settings(self.node.map());
+                    self.switch_debug_topics();
+                }
                 RuntimeSetting::Network => {
                     if let Some(network) = &mut self.network {
                         network.net.apply_map(self.node.map());
@@ -153,7 +157,9 @@ impl<S: Environment> EventLoop<S> {
                         Err(error) => (Err(error), None),
                     };
                     self.outputs.health.with(|health| health.on_reloaded(setup, Instant::now()));
+                    let keys = reload.as_ref().map(|reload| ReloadedKeys::before(reload, self.node.map()));
                     self.input(Input::Reloaded(reload));
+                    keys.unwrap_or_default().report(self.node.map());
                 }
                 TaskResult::Dumped(ticket, path) => {
                     let path = path.map(|path| path.to_string_lossy().into_owned()).unwrap_or_default();

@@ -103,11 +103,13 @@ pub enum Subsystem {
     Wd,
     /// The links of the knet transport.
     Knet,
+    /// Service synchronization.
+    Sync,
 }
 
 impl Subsystem {
     /// All subsystems, in the order of their discriminants.
-    pub const ALL: [Subsystem; 15] = [
+    pub const ALL: [Subsystem; 16] = [
         Subsystem::Main,
         Subsystem::Config,
         Subsystem::Totem,
@@ -123,6 +125,7 @@ impl Subsystem {
         Subsystem::Mon,
         Subsystem::Wd,
         Subsystem::Knet,
+        Subsystem::Sync,
     ];
 
     /// The name in log lines and in `logger_subsys { subsys: NAME }`.
@@ -143,6 +146,7 @@ impl Subsystem {
             Subsystem::Mon => "MON",
             Subsystem::Wd => "WD",
             Subsystem::Knet => "KNET",
+            Subsystem::Sync => "SYNC",
         }
     }
 }

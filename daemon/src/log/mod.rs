@@ -6,26 +6,32 @@
 //! standard error.
 //!
 //! Use the macros: `log::notice!(Subsystem::Main, "ring {id} formed")`. While the flight recorder is on, it gets every
-//! message, whatever the configured levels.
+//! message, whatever the configured levels. The lines of the debug log go through the module [`debug`] instead, which
+//! formats them only if they are on, and limits their rate.
 
+pub mod debug;
 mod failure;
 pub mod flight;
 mod format;
 mod level;
+mod quota;
 mod stderr;
 mod syslog;
 mod targets;
 
 use std::io::Write;
 use std::sync::atomic::{AtomicU64, AtomicU8, Ordering};
-use std::sync::mpsc::{self, Receiver, SyncSender, TrySendError};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender, TrySendError};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
+use debug::{RateLimits, Verdict, SUMMARY_DELAY};
+use evensong_core::debug::Topic;
 pub use failure::{ok_or_report, report_failure};
 use format::{Format, Record};
 pub use level::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
+use quota::Quotas;
 pub use stderr::{write_stderr, write_stderr_with_timeout};
 use syslog::Syslog;
 use targets::Targets;
@@ -62,6 +68,8 @@ enum Message {
     Reopen(SyncSender<bool>),
     /// Carry out the requests in `PendingConfig`.
     Configure,
+    /// Debug lines have been suppressed, so their count becomes due.
+    Suppressed,
     /// Reply once all earlier records are written.
     Flush(SyncSender<()>),
     Stop,
@@ -73,6 +81,13 @@ struct Queue {
     sender: SyncSender<Message>,
     dropped: Arc<AtomicU64>,
     pending: Arc<Mutex<PendingConfig>>,
+    debug: Arc<DebugLimits>,
+}
+
+/// The limits on debug lines, which the logging thread shares.
+struct DebugLimits {
+    rates: RateLimits,
+    quotas: Quotas,
 }
 
 /// The requests that the logging thread has not carried out yet. A full queue must not lose them.
@@ -92,14 +107,32 @@ fn lock(pending: &Mutex<PendingConfig>) -> MutexGuard<'_, PendingConfig> {
 impl Queue {
     /// Queues a record, or counts it as dropped. Returns `false` if the thread has exited.
     fn put(&self, record: Record) -> bool {
+        let has_place = self.debug.quotas.take(&record);
+        if !has_place {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
+            return true;
+        }
         match self.sender.try_send(Message::Record(record)) {
             Ok(()) => true,
-            Err(TrySendError::Full(_)) => {
+            Err(TrySendError::Full(message)) => {
+                if let Message::Record(record) = message {
+                    self.debug.quotas.release(&record);
+                }
                 self.dropped.fetch_add(1, Ordering::Relaxed);
                 true
             }
             Err(TrySendError::Disconnected(_)) => false,
         }
+    }
+
+    /// Whether the rate limit lets a debug line of this topic through.
+    fn admit(&self, topic: Topic, now: Instant) -> bool {
+        let verdict = self.debug.rates.offer(topic, now);
+        if verdict == Verdict::FirstSuppressed {
+            // If the queue is full, the thread finds the count after its next message.
+            let _is_awake = self.sender.try_send(Message::Suppressed);
+        }
+        verdict == Verdict::Written
     }
 
     /// Queues a message, waiting for free space until `deadline`. Returns whether it was queued.
@@ -192,11 +225,12 @@ pub fn reconfigure(config: LogConfig) {
 fn start(config: &LogConfig) -> Result<Logger, StartError> {
     let (targets, errors) = Targets::open(config.clone());
     let (sender, receiver) = mpsc::sync_channel(QUEUE_MAX);
-    let queue = Queue { sender, dropped: Arc::new(AtomicU64::new(0)), pending: Arc::default() };
+    let debug = Arc::new(DebugLimits { rates: RateLimits::new(Instant::now()), quotas: Quotas::default() });
+    let queue = Queue { sender, dropped: Arc::new(AtomicU64::new(0)), pending: Arc::default(), debug: debug.clone() };
     let (dropped, pending) = (queue.dropped.clone(), queue.pending.clone());
     let thread = std::thread::Builder::new()
         .name("log".to_owned())
-        .spawn(move || write_all(targets, &receiver, &dropped, &pending))
+        .spawn(move || write_all(targets, &receiver, &dropped, &pending, &debug))
         .map_err(StartError::Thread)?;
     for message in errors {
         // The target that failed may be the only one, so write the error to standard error too.
@@ -209,17 +243,29 @@ fn start(config: &LogConfig) -> Result<Logger, StartError> {
 }
 
 /// The main loop of the logging thread.
-fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &AtomicU64, pending: &Mutex<PendingConfig>) {
-    while let Ok(message) = receiver.recv() {
+fn write_all(
+    mut targets: Targets,
+    receiver: &Receiver<Message>,
+    dropped: &AtomicU64,
+    pending: &Mutex<PendingConfig>,
+    debug: &DebugLimits,
+) {
+    let mut summary_due = None;
+    while let Some(message) = receive(receiver, summary_due) {
         let mut is_due = std::mem::take(&mut lock(pending).is_unsignalled);
         match message {
-            Message::Record(record) => targets.write(&record),
+            Message::Record(record) => {
+                debug.quotas.release(&record);
+                targets.write(&record);
+            }
+            Message::Suppressed => {}
             Message::Reopen(answer) => {
                 // The caller may have timed out.
                 let _ = answer.send(targets.reopen());
             }
             Message::Configure => is_due = true,
             Message::Flush(answer) => {
+                write_summaries(&mut targets, &debug.rates);
                 // The caller may have timed out.
                 let _ = answer.send(());
             }
@@ -228,6 +274,14 @@ fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &Atomi
         // The lock is released before the settings are applied, because opening a file can block.
         let PendingConfig { config, reopens, .. } =
             if is_due { std::mem::take(&mut *lock(pending)) } else { PendingConfig::default() };
+        // New settings may switch the debug log off, so the counts come before them.
+        if config.is_some() || summary_due.is_some_and(|due| due <= Instant::now()) {
+            write_summaries(&mut targets, &debug.rates);
+            summary_due = None;
+        }
+        if summary_due.is_none() && debug.rates.has_suppressed() {
+            summary_due = Some(Instant::now() + SUMMARY_DELAY);
+        }
         if let Some(config) = config {
             configure(&mut targets, config);
         }
@@ -240,6 +294,23 @@ fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &Atomi
             let text = format!("{lost} log messages were lost: the log destinations are too slow");
             targets.write(&record(Level::Warning, Subsystem::Main, text, (module_path!(), file!(), line!())));
         }
+    }
+}
+
+/// Waits for the next message, but not beyond the time at which the counts of suppressed lines are due. Returns `None`
+/// if all senders are gone.
+fn receive(receiver: &Receiver<Message>, summary_due: Option<Instant>) -> Option<Message> {
+    let Some(due) = summary_due else { return receiver.recv().ok() };
+    match receiver.recv_timeout(due.saturating_duration_since(Instant::now())) {
+        Ok(message) => Some(message),
+        Err(RecvTimeoutError::Timeout) => Some(Message::Suppressed),
+        Err(RecvTimeoutError::Disconnected) => None,
+    }
+}
+
+fn write_summaries(targets: &mut Targets, rates: &RateLimits) {
+    for (level, subsystem, text) in rates.take_summaries() {
+        targets.write(&record(level, subsystem, text, (module_path!(), file!(), line!())));
     }
 }
 
@@ -262,6 +333,7 @@ fn record(level: Level, subsystem: Subsystem, mut text: String, source: (&'stati
 }
 
 /// Whether a message of this level and subsystem would be written.
+#[inline]
 pub fn enabled(level: Level, subsystem: Subsystem) -> bool {
     (level as u8) < LEVELS[subsystem as usize].load(Ordering::Relaxed)
 }
@@ -273,7 +345,10 @@ pub fn log(level: Level, subsystem: Subsystem, text: impl Into<String>) {
 
 /// Logs a message with the module, file and line of its source.
 pub fn log_from(level: Level, subsystem: Subsystem, text: String, source: (&'static str, &'static str, u32)) {
-    flight::note(level, subsystem, &text);
+    // The flight recorder keeps frames in buffers of their own, so that they displace no other line.
+    if level != Level::Trace {
+        flight::note(level, subsystem, &text);
+    }
     if !enabled(level, subsystem) {
         return;
     }

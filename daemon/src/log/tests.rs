@@ -112,6 +112,69 @@ fn a_blocked_target_drops_messages_without_blocking_the_caller() {
 }
 
 #[test]
+fn debug_lines_for_a_blocked_target_leave_space_for_a_membership_change() {
+    let dir = tempfile::tempdir().expect("temporary directory");
+    let path = dir.path().join("fifo");
+    nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).expect("makes a FIFO");
+    let mut reader = std::fs::OpenOptions::new().read(true).write(true).open(&path).expect("opens");
+    let mut config = quiet(&path);
+    config.general.debug = Debug::Trace;
+    let logger = start(&config).expect("starts");
+    let put_as =
+        |level, subsystem, text: &str| logger.queue.put(record(level, subsystem, text.to_owned(), ("", "", 0)));
+
+    // Nothing reads the FIFO yet, so the logging thread blocks during these floods.
+    let long = "x".repeat(1000);
+    let flooded =
+        [Subsystem::Cpg, Subsystem::Ipc, Subsystem::Config, Subsystem::Knet, Subsystem::Votequorum, Subsystem::Sync];
+    for _ in 0..QUEUE_MAX {
+        put_as(Level::Trace, Subsystem::Totem, &long);
+        for subsystem in flooded {
+            put_as(Level::Debug, subsystem, &long);
+        }
+    }
+    put_as(Level::Debug, Subsystem::Totem, "the reason");
+    put_as(Level::Notice, Subsystem::Totem, "the new ring");
+
+    let mut writer = reader.try_clone().expect("duplicates the descriptor");
+    let reading = std::thread::spawn(move || {
+        let lines = std::io::BufRead::lines(std::io::BufReader::new(&mut reader)).map(|line| line.expect("reads"));
+        Vec::from_iter(lines.take_while(|line| line != "end"))
+    });
+    drop(logger);
+    writer.write_all(b"end\n").expect("writes");
+    let lines = reading.join().expect("the reader ends");
+    for words in ["the reason", "the new ring", "log messages were lost"] {
+        assert!(lines.iter().any(|line| line.contains(words)), "no line has {words:?}");
+    }
+}
+
+#[test]
+fn suppressed_debug_lines_are_counted_although_no_line_follows() {
+    let dir = tempfile::tempdir().expect("temporary directory");
+    let path = dir.path().join("log");
+    let mut config = quiet(&path);
+    config.general.debug = Debug::On;
+    let logger = start(&config).expect("starts");
+    let now = Instant::now();
+    let admitted = (0..debug::BURST + 1).filter(|_| logger.queue.admit(Topic::Groups, now)).count();
+    assert_eq!(admitted, debug::BURST as usize);
+    let summary = "debug   [CPG   ] The rate limit has suppressed 1 lines about joins and leaves";
+    while !std::fs::read_to_string(&path).expect("file is there").contains(summary) {
+        assert!(now.elapsed() < TIMEOUT, "the count must be written");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+#[test]
+fn a_line_of_a_topic_that_is_off_is_not_formatted() {
+    assert_eq!(debug::topics(), evensong_core::debug::Topics::default());
+    for topic in Topic::ALL {
+        debug::write(topic, || panic!("the text of {topic:?} must not be built"));
+    }
+}
+
+#[test]
 fn new_settings_apply_although_a_blocked_target_filled_the_queue() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let (pipe, path) = (dir.path().join("fifo"), dir.path().join("log"));

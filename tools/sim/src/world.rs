@@ -795,6 +795,7 @@ impl World {
             }
             Output::ControlEvent { .. }
             | Output::Observed(_)
+            | Output::Debug(_)
             | Output::Health(_)
             | Output::Follow(_)
             | Output::ReadStat { .. }

@@ -20,7 +20,7 @@ const ORDERS: &[(&str, &[&str], &[&str])] = &[
 const CORE: &[&str] = &[
     "time+seq+run+flight containment",
     "wire round_trip",
-    "pack+map+config+links features votes observation",
+    "pack+map+config+links features votes observation debug",
     "health",
     "input+output+frames+submit",
     "stats",

@@ -10,7 +10,9 @@ use evensong_proto::votequorum;
 
 use super::*;
 use crate::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
+use crate::debug::DebugEvent;
 use crate::node::tests::name;
+use crate::output::SentinelOrders;
 use crate::run::Run;
 use crate::time::Span;
 use crate::wire::frame::FrameType;
@@ -18,6 +20,7 @@ use crate::wire::frame::FrameType;
 mod budget;
 mod clients;
 mod compact;
+mod debug;
 mod health;
 mod invalid;
 mod knet;
@@ -37,6 +40,8 @@ struct Cluster {
     wire: VecDeque<(Instant, u32, Bytes)>,
     /// Pairs of nodes that cannot reach each other.
     cut: Vec<(u32, u32)>,
+    /// Pairs of nodes of which the first cannot reach the second.
+    cut_one_way: Vec<(u32, u32)>,
     /// The ring sequence number that each node has stored for its next start.
     stored: BTreeMap<u32, u64>,
     /// The events that the clients of each node have received, and its key rotation phases, as short strings. A cpg
@@ -61,6 +66,14 @@ struct Cluster {
     injects_panics: bool,
     /// Log lines, each with its node.
     logs: Vec<(u32, String)>,
+    /// The topics of the debug log with which nodes start.
+    topics: Topics,
+    /// The events of the debug log, each with its node.
+    explained: Vec<(u32, DebugEvent)>,
+    /// If this is not `None`, it records each frame that is sent: its time, sender, destination and bytes.
+    transcript: Option<Vec<(Instant, u32, u32, Bytes)>>,
+    /// The latest instructions of each node for its sentinel.
+    sentinels: BTreeMap<u32, SentinelOrders>,
     /// The payload of the latest request.
     submitted: Vec<u8>,
 }
@@ -78,6 +91,7 @@ impl Cluster {
             now: Instant(1),
             wire: VecDeque::new(),
             cut: Vec::new(),
+            cut_one_way: Vec::new(),
             stored: BTreeMap::new(),
             seen: BTreeMap::new(),
             lose: 0,
@@ -90,6 +104,10 @@ impl Cluster {
             closed: Vec::new(),
             injects_panics: false,
             logs: Vec::new(),
+            topics: Topics::default(),
+            explained: Vec::new(),
+            transcript: None,
+            sentinels: BTreeMap::new(),
             submitted: Vec::new(),
         };
         for id in ids {
@@ -110,6 +128,7 @@ impl Cluster {
         };
         self.nodes.insert(id, Node::new(config));
         self.seen.insert(id, Vec::new());
+        self.feed(id, Input::Debug(self.topics));
         self.feed(id, Input::Start);
         self.feed(id, Input::Connect { client: ClientId(0), service: Service::Cpg, pid: id });
     }
@@ -140,6 +159,10 @@ impl Cluster {
                 }
                 Output::Disconnect { client, .. } => self.closed.push((id, client)),
                 Output::Log(event) => self.logs.push((id, event.text)),
+                Output::Debug(event) => self.explained.push((id, *event)),
+                Output::Sentinel(orders) => {
+                    self.sentinels.insert(id, *orders);
+                }
                 Output::Crypto(phase) => seen.push(format!("{phase:?}")),
                 Output::StoreRingSeq { seq } => {
                     self.stored.insert(id, seq);
@@ -177,11 +200,15 @@ impl Cluster {
         for (to, frame) in sends {
             let all: Vec<u32> = self.nodes.keys().copied().filter(|other| *other != id).collect();
             self.sent += 1;
+            if let Some(transcript) = &mut self.transcript {
+                transcript.push((self.now, id, to, frame.clone()));
+            }
             let lost = self.lose != 0 && self.sent.is_multiple_of(self.lose);
             // Byte 3 of a frame is its type.
             let lost = lost || self.filtered.is_some_and(|kind| frame[3] == kind as u8);
             for other in all.into_iter().filter(|other| (to == 0 || to == *other) && !lost) {
-                if !self.cut.contains(&(id, other)) && !self.cut.contains(&(other, id)) {
+                let is_cut = self.cut.contains(&(id, other)) || self.cut.contains(&(other, id));
+                if !is_cut && !self.cut_one_way.contains(&(id, other)) {
                     self.wire.push_back((self.now.after(DELAY), other, frame.clone()));
                 }
             }

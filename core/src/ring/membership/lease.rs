@@ -114,6 +114,11 @@ impl Member {
         self.stalled_at.map_or(answered, |reported| reported.max(answered))
     }
 
+    /// When the member's sentinel last reported that the daemon hangs.
+    pub fn hung_at(&self) -> Option<Instant> {
+        self.stalled_at
+    }
+
     /// Whether the member's sentinel still reports that the daemon hangs.
     pub fn is_hung(&self, terms: Terms, now: Instant) -> bool {
         self.stalled_at.is_some_and(|at| now.since(at) < terms.lease())
@@ -593,9 +598,14 @@ impl Leases {
         is_member && (had_promise || has_left_watched_ring)
     }
 
+    /// When this node's promise to a member expires; `None` if it has been released.
+    pub fn promised_until(&self, node: NodeId, member: &Member) -> Option<Instant> {
+        self.promises.until(node, member.incarnation)
+    }
+
     /// When an active member counts as silent. The promise to it has expired by then.
     pub fn silent_at(&self, node: NodeId, member: &Member) -> Instant {
-        let promised_until = self.promises.until(node, member.incarnation).unwrap_or_default();
+        let promised_until = self.promised_until(node, member).unwrap_or_default();
         promised_until.max(member.term) + self.raised
     }
 

@@ -18,6 +18,7 @@ use super::monitor::{Rejections, Scene};
 use super::totem::state::{Demand, State, Transition};
 use super::Membership;
 use crate::config::DataPath;
+use crate::debug::GatherReason;
 use crate::ring::env::{send, Call, Env, ALL};
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
@@ -310,6 +311,7 @@ impl Membership {
     /// exited or sent a leave message.
     pub(super) fn handle_rejections(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let env = call.env;
+        self.explain_nodes(call);
         let rejections = self.monitor.take_rejections();
         if rejections == Rejections::None {
             return None;
@@ -325,7 +327,7 @@ impl Membership {
         let terms = self.monitor.leases.terms?;
         self.monitor.pacer.postpone_poll(env.now.after(terms.ticks(1)));
         self.monitor.pacer.set_deadline(Some(env.now));
-        Some(Demand::Gather)
+        Some(Demand::Gather(GatherReason::Rejection))
     }
 
     /// Applies the rules of the [`super::Monitor`].

@@ -9,6 +9,7 @@ use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{CpgConfchg, CpgMember, Part, Payload};
 
 use super::{listed, Cpg, State, REASON_JOIN, REASON_UNDEFINED};
+use crate::debug::{DebugEvent, GroupEvent, Topic};
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::service::{GroupIndex, Membership};
 
@@ -136,6 +137,7 @@ impl Cpg {
         left: &[CpgMember],
         outputs: &mut VecDeque<Output>,
     ) {
+        self.explain(index, joined, left, outputs);
         self.warn_of_truncation(index, outputs);
         let group = self.groups.get(index);
         if !group.listeners.is_empty() {
@@ -155,6 +157,20 @@ impl Cpg {
             }
         }
         self.deliver_initial(outputs);
+    }
+
+    /// Reports each process that has joined or left a group to the debug log.
+    fn explain(&self, index: GroupIndex, joined: &[CpgMember], left: &[CpgMember], outputs: &mut VecDeque<Output>) {
+        if !self.debug.has(Topic::Groups) {
+            return;
+        }
+        let group = self.groups.get(index).name;
+        for &member in left {
+            outputs.push_back(DebugEvent::Group(GroupEvent::Left { group, member }).into());
+        }
+        for &member in joined {
+            outputs.push_back(DebugEvent::Group(GroupEvent::Joined { group, member }).into());
+        }
     }
 
     /// Logs a warning, once per group, if its member list is too long for the local clients to see in full.

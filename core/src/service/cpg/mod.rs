@@ -26,6 +26,7 @@ use self::groups::{Groups, PROCESSES_MAX};
 use self::iteration::{Item, Iteration};
 use super::clients::Clients;
 use super::{GroupIndex, Membership, Message};
+use crate::debug::Topics;
 use crate::health::Refusal;
 
 /// The maximum number of open iterations of one client. Each holds a snapshot of the groups.
@@ -96,6 +97,8 @@ pub struct Cpg {
     change: change::Change,
     /// The number of messages that were dropped because no process of their sender's node is in the group.
     pub unknown_node: u64,
+    /// The topics of the debug log that are on.
+    pub debug: Topics,
 }
 
 impl Cpg {
@@ -118,6 +121,7 @@ impl Cpg {
             change: change::Change::new(Arc::new(config.clone())),
             config: Arc::new(config),
             unknown_node: 0,
+            debug: Topics::default(),
         }
     }
 

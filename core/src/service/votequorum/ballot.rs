@@ -44,10 +44,10 @@ pub struct Decision {
     /// Whether `wait_for_all` withholds quorum.
     waiting: bool,
     /// Votes present.
-    total: u32,
+    pub total: u32,
     /// Votes needed without a tie-breaker.
     needed: u32,
-    expected: u32,
+    pub expected: u32,
     basis: u32,
 }
 

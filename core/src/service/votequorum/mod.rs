@@ -17,6 +17,7 @@
 mod ballot;
 mod counter;
 mod device;
+mod explain;
 mod extra;
 pub mod history;
 mod nodes;

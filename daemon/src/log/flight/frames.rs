@@ -1,4 +1,4 @@
-//! Describes Totem frames in one line each, for the flight recorder.
+//! Describes Totem frames in one line each, for the flight recorder and the trace.
 
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{decode_hold_cancel, decode_merge_detect, FrameHeader, FrameType};
@@ -36,20 +36,21 @@ impl Token {
         })
     }
 
-    /// Describes the token, and the data messages since the previous token.
-    pub fn text(&self, way: Direction, traffic: Traffic) -> String {
+    /// Describes the token.
+    pub fn describe(&self, way: Direction) -> String {
         let Token { ring, hop, seq, aru, missing, .. } = self;
         let peer = peer(way, self.from);
+        format!("token {peer}: {hop} on ring {}, seq {seq}, aru {aru}, {missing} retransmit requests", name(*ring))
+    }
+
+    /// Describes the token, and the data messages since the previous token.
+    pub fn text(&self, way: Direction, traffic: Traffic) -> String {
         let Traffic { frames, bytes } = traffic;
-        format!(
-            "token {peer}: {hop} on ring {}, seq {seq}, aru {aru}, {missing} retransmit requests, after \
-             {frames} messages of {bytes} bytes",
-            name(*ring)
-        )
+        format!("{}, after {frames} messages of {bytes} bytes", self.describe(way))
     }
 }
 
-fn peer(way: Direction, from: NodeId) -> String {
+pub fn peer(way: Direction, from: NodeId) -> String {
     match way {
         Direction::In => format!("from {}", from.0),
         Direction::Out(NodeId(0)) => "to all".to_owned(),
@@ -57,11 +58,11 @@ fn peer(way: Direction, from: NodeId) -> String {
     }
 }
 
-fn name(ring: RingId) -> String {
+pub fn name(ring: RingId) -> String {
     format!("{:x}.{:x}", ring.rep.0, ring.seq)
 }
 
-fn list(nodes: &[NodeId]) -> String {
+pub fn list(nodes: &[NodeId]) -> String {
     nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join(" ")
 }
 

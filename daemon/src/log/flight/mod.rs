@@ -4,10 +4,11 @@
 //! It has three buffers: log records of every level, whatever the logging settings; membership frames; and tokens, each
 //! with the number of data messages since the previous token. The buffers are separate so that the tokens of a busy
 //! ring do not displace older log records and membership frames. The module `frames` turns a frame into a line of text,
-//! and the module `dump` writes the file.
+//! and the module `dump` writes the file. The module `trace` writes such lines to the log, for `debug: trace`.
 
 mod dump;
 mod frames;
+mod trace;
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -24,6 +25,7 @@ use crate::log::{Level, Subsystem};
 
 pub use dump::dump;
 use frames::Token;
+pub use trace::trace;
 
 /// The maximum number of log records.
 const RECORDS_MAX: usize = 4096;

@@ -5,11 +5,14 @@ use std::mem::{discriminant, Discriminant};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use evensong_core::knet::{self, Path, Rejected};
+use evensong_core::debug::{DebugEvent, Topic};
+use evensong_core::knet::{self, Engine, Path, Rejected};
 use evensong_core::output::LogLevel::{self, Error, Info, Warning};
+use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::ids::NodeId;
 
 use super::receive::{Cause, Rejection};
+use crate::log::debug;
 use crate::net::reports::Reports;
 use crate::net::{Event, Symptom};
 
@@ -61,6 +64,17 @@ pub fn describe(event: knet::Event) -> Event {
         }
     };
     line(level, text)
+}
+
+/// Adds the debug line with the evidence for an event that the `engine` has just returned.
+pub fn explain(event: knet::Event, engine: &Engine, now: CoreInstant, reports: &mut Reports) {
+    if !debug::is_on(Topic::Links) {
+        return;
+    }
+    let Some(evidence) = engine.explain(event, now) else { return };
+    if let Some(written) = debug::line(&DebugEvent::Link(evidence)) {
+        reports.push(line(written.level, written.text));
+    }
 }
 
 /// Turns a dropped packet into evidence for the health diagnosis: the suspected node (0 if unknown) and the symptom.

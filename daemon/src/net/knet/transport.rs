@@ -21,7 +21,7 @@ use evensong_core::wire::status::is_status;
 use evensong_proto::ids::{LinkId, NodeId, RingId};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 
-use super::messages::{describe, RejectionLog};
+use super::messages::{describe, explain, RejectionLog};
 use super::receive::{Origin, Receiver, Reception};
 use super::settings;
 use super::sockets::{Binding, ReachablePeers, Sockets, SOCKET};
@@ -191,6 +191,7 @@ impl Knet {
                 self.transmitter.retry_offload();
             }
             self.reports.push(describe(event));
+            explain(event, &self.engine, self.clock(now), &mut self.reports);
             changed = true;
         }
         if changed {

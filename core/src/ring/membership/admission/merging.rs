@@ -13,6 +13,7 @@ use super::candidacy::{Rank, GAP, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
 use super::rescue::Occasion;
 use super::selection::Trigger;
 use super::{Merge, Proof, Role};
+use crate::debug::GatherReason;
 use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
@@ -91,7 +92,7 @@ impl Membership {
         let is_willing = self.peers[from].candidacy.is_willing(is_gathering, now);
         if !is_willing && self.is_answer_to_merge(from, proof.sent, env) {
             self.abort_merge(env);
-            return Some(Demand::Gather);
+            return Some(Demand::Gather(GatherReason::MergeFailed));
         }
 
         if raised_flags != 0 && self.peers[from].candidacy.rank(now) > Some(self.rank()) {
@@ -244,7 +245,7 @@ impl Membership {
     pub(super) fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
         let deadline = env.now + self.merge_timeout(&members, env);
         self.begin_merge(members, Some(deadline), env);
-        Demand::Gather
+        Demand::Gather(GatherReason::Merge)
     }
 
     /// The time that these `members` get to agree on their ring.
@@ -387,6 +388,7 @@ impl Membership {
         let env = call.env;
         let now = env.now;
         self.schedule_foreign_check(now);
+        self.explain_nodes(call);
 
         if let Some(terms) = self.exchange_terms(env) {
             self.peers.defer_lossy(&self.members, &self.rule, terms, now);
@@ -441,7 +443,7 @@ impl Membership {
             return None;
         }
         self.abort_merge(env);
-        Some(Demand::Gather)
+        Some(Demand::Gather(GatherReason::MergeFailed))
     }
 
     /// Sends a status request to each member that some candidate cannot reach. Such a member learns of the candidate

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use evensong_proto::ids::NodeId;
 
 use super::{Monitor, Scene, RECENTLY};
+use crate::debug::GatherReason;
 use crate::observation::Observation;
 use crate::output::LogLevel;
 use crate::ring::env::log;
@@ -113,7 +114,8 @@ impl Monitor {
         let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.as_millis());
         log(scene.outputs, LogLevel::Warning, text);
         if guests.is_empty() {
-            let demand = if *scene.state == State::Gather { Demand::Refuse } else { Demand::Gather };
+            let demand =
+                if *scene.state == State::Gather { Demand::Refuse } else { Demand::Gather(GatherReason::StallLimit) };
             return Some(demand);
         }
 

@@ -13,6 +13,7 @@ use super::negotiation::Negotiation;
 use super::origin::Origin;
 use super::state::{State, Transition};
 use crate::config::DataPath;
+use crate::debug::GatherReason;
 use crate::observation::{Departure, Observation};
 use crate::output::{LogLevel, Output};
 use crate::ring::env::{log, Call, Env, Outputs};
@@ -104,7 +105,7 @@ impl Membership {
             // arrived before the old token, while this node was still in gather. This node then accepted the old token,
             // and so has committed to the abandoned ring.
             State::Commit(members) | State::Recovery { members, .. } if *members == token.addrs && is_later_ring => {
-                Some(self.enter_gather(call))
+                Some(self.enter_gather(GatherReason::NewCommitToken, call))
             }
             _ => None,
         }
@@ -134,6 +135,7 @@ impl Membership {
         }
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
+        self.explain_state(env, call.outputs);
         Some(Transition::Commit(token))
     }
 
@@ -162,6 +164,7 @@ impl Membership {
 
         self.update_protection();
         self.state = State::Recovery { members: token.addrs.clone(), transitional, started: false };
+        self.explain_state(call.env, call.outputs);
         Transition::Recovery(token, entries)
     }
 
@@ -172,6 +175,7 @@ impl Membership {
         self.admission.merge = None;
         for &(node, run) in &agreement.members {
             self.peers.meet(node, run);
+            self.explained.on_watch(node);
         }
         self.monitor.watch(agreement, env.me, env.now);
     }
@@ -222,6 +226,7 @@ impl Membership {
         self.admission.on_install(&members);
         self.peers.on_install(&members);
 
+        self.explain_state(env, outputs);
         log(outputs, LogLevel::Notice, notices::formed(ring, &joined, &left));
         self.report_lagging(&left, env.me, outputs);
         let failure_notice = self.leaves.finish(&left);

@@ -9,6 +9,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
 use super::state::{State, Transition};
+use crate::debug::GatherReason;
 use crate::ring::env::{send, successor, Call, Env, Outputs, ALL};
 use crate::ring::membership::admission::rescue::Occasion;
 use crate::ring::membership::cause::Cause;
@@ -31,8 +32,8 @@ pub enum Withdrawal {
 
 impl Membership {
     /// Enters gather, a closed one if possible, and sends the first join if it is due.
-    pub(in crate::ring) fn enter_gather(&mut self, call: &mut Call<'_>) -> Transition {
-        self.shift_to_gather(call);
+    pub(in crate::ring) fn enter_gather(&mut self, reason: GatherReason, call: &mut Call<'_>) -> Transition {
+        self.shift_to_gather(reason, call);
         self.announce(call)
     }
 
@@ -54,7 +55,8 @@ impl Membership {
     }
 
     /// Ends the ring, or the attempt to form one, and enters gather. A classic gather that is running starts again.
-    pub(in crate::ring) fn shift_to_gather(&mut self, call: &Call<'_>) {
+    pub(in crate::ring) fn shift_to_gather(&mut self, reason: GatherReason, call: &mut Call<'_>) {
+        self.explain_gather(reason, call);
         let env = call.env;
         self.counters.gathered += 1;
         self.counters.consecutive_gathers += 1;
@@ -125,7 +127,7 @@ impl Membership {
             let others = Vec::from_iter(lists.proposed().filter(|node| *node != me));
             lists.fail(&others);
         }
-        self.enter_gather(call)
+        self.enter_gather(GatherReason::Resignation, call)
     }
 
     /// Sends a join that lists this node as failed.
@@ -154,6 +156,7 @@ impl Membership {
             None => self.remaining(call.env.me),
         };
         self.round.propose(&members);
+        self.explain_proposal(call);
         if !self.round.needs_permit() {
             return false;
         }
@@ -244,6 +247,7 @@ impl Membership {
         if let Some(reprieve) = self.reprieve(call.env.me, call.env.now) {
             if self.admission.merge.is_none() {
                 self.permit.set(reprieve.until);
+                self.explain_wait(members, reprieve.awaited, reprieve.until, call);
                 return None;
             }
         }
@@ -252,6 +256,7 @@ impl Membership {
             Ok(permit) => Some(permit),
             Err(permitted_from) => {
                 self.permit.set(permitted_from);
+                self.explain_wait(members, Vec::new(), permitted_from, call);
                 self.reject_members(|node| !members.contains(&node), Cause::Omitted, call);
                 None
             }

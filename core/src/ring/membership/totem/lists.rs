@@ -42,6 +42,11 @@ impl Lists {
         self.proc.iter().copied().filter(|node| self.failed.binary_search(node).is_err())
     }
 
+    /// The nodes that are marked failed, sorted.
+    pub fn failed(&self) -> &[NodeId] {
+        &self.failed
+    }
+
     /// Whether every node that `other` marks failed is marked here too.
     pub fn has_marks_of(&self, other: &Lists) -> bool {
         other.failed.iter().all(|node| self.failed.binary_search(node).is_ok())

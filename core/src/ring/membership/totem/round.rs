@@ -160,6 +160,11 @@ impl Round {
         self.own.proposed().collect()
     }
 
+    /// The nodes that a classic gather has marked failed, sorted.
+    pub fn failed(&self) -> &[NodeId] {
+        self.own.failed()
+    }
+
     /// The proposed members that have not agreed yet.
     pub fn awaited(&self, me: NodeId) -> impl Iterator<Item = NodeId> + '_ {
         self.own.proposed().filter(move |node| *node != me && self.others.get(node) != Some(&self.own))

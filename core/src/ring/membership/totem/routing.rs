@@ -11,6 +11,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::lists::{Lists, News};
 use super::state::{Demand, State, Transition};
+use crate::debug::GatherReason;
 use crate::ring::env::{send, Call, Env, ALL};
 use crate::ring::membership::cause::Cause;
 use crate::ring::membership::statuses::Probe;
@@ -86,7 +87,7 @@ impl Membership {
             if self.is_closed() {
                 return self.on_demand(demand, call);
             }
-            has_removed_member = demand == Demand::Gather;
+            has_removed_member = matches!(demand, Demand::Gather(_));
         }
 
         // A join that is read right after a pause may be old. Ignore it, unless it is a leave message that has just
@@ -197,7 +198,9 @@ impl Membership {
         }
 
         let was_committed = self.state.committed().is_some();
-        self.shift_to_gather(call);
+        let begins_merge = self.is_operational() && self.admission.merge.is_some();
+        let reason = if begins_merge { GatherReason::Merge } else { GatherReason::Join(join.from) };
+        self.shift_to_gather(reason, call);
         // Entering gather has ended any merge of the abandoned commit. This join may begin the next merge, so it is
         // handled again. Its sender may never repeat it, because that node can still have this node's agreement to the
         // same ring.
@@ -235,7 +238,8 @@ impl Membership {
         let restarts = !was_running || news == News::Growth;
         let restarts_like_corosync = news == News::Disagreement && !limits_restarts;
         if restarts || restarts_like_corosync {
-            self.shift_to_gather(call);
+            let reason = if join.leaves { GatherReason::Leave(join.from) } else { GatherReason::Join(join.from) };
+            self.shift_to_gather(reason, call);
         }
         self.round.count(join.from, lists);
         if restarts {
@@ -338,7 +342,7 @@ impl Membership {
         if was_running && !is_new_node {
             return None;
         }
-        Some(self.enter_gather(call))
+        Some(self.enter_gather(GatherReason::ForeignNode(node), call))
     }
 
     pub(in crate::ring) fn send_merge_detect(&mut self, call: &mut Call<'_>) {

@@ -3,6 +3,7 @@
 use evensong_proto::ids::NodeId;
 use evensong_proto::TotemConfchg;
 
+use crate::debug::GatherReason;
 use crate::wire::commit::{CommitEntry, CommitToken};
 
 /// The states of Totem. Its operational state is split into `Synchronizing` and `Settled`.
@@ -48,7 +49,7 @@ impl State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Demand {
     /// End the current ring or the attempt to form one, if there is either, and propose the next ring.
-    Gather,
+    Gather(GatherReason),
     /// Remove the proposed members that have not agreed in the current gather.
     Refuse,
     /// Remove all other members, and form a ring of one.
