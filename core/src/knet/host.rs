@@ -193,6 +193,7 @@ impl Host {
             Some(_) => Event::ActiveLinks { node: self.node, count: usable.len() },
             None => {
                 self.forget_frames();
+                self.links.iter_mut().for_each(|link| link.quality.on_outage());
                 Event::Unreachable(self.node)
             }
         });

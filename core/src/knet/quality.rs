@@ -4,6 +4,9 @@
 //! The ring's own traffic must not impair a link. That traffic is paced by the token, so its queues drain once per
 //! rotation. A link therefore counts as slow only if *every* pong is late for seconds. The ring's bursts also overflow
 //! shallow queues now and then, so a ping that is lost under load counts half as much as one lost on an idle link.
+//!
+//! Pings that are lost while no link reaches the peer do not count. An outage of the peer or of the whole network says
+//! nothing about one link, and there is no better link for the data.
 
 use super::heartbeat::Answer;
 use crate::stats::knet::{Condition, LinkQuality};
@@ -57,6 +60,10 @@ pub(super) struct Quality {
     lost: u64,
     /// Like `lost`, but only for pings that were lost while the link was not loaded.
     lost_idle: u64,
+    /// Like `lost`, but only for pings that were lost in an outage of all links.
+    lost_in_outage: u64,
+    /// Whether the peer has become unreachable since the last pong.
+    is_in_outage: bool,
     /// Good pongs that are still needed to end the probation; 0 if the link is not impaired.
     probation_left: u32,
     doublings: u32,
@@ -97,6 +104,16 @@ impl Quality {
         self.slow.is_none() && self.best.zip(other.best).is_some_and(slower)
     }
 
+    /// Records that the last usable link to the peer has failed.
+    pub fn on_outage(&mut self) {
+        self.is_in_outage = true;
+    }
+
+    /// The bits of `lost` that count against this link.
+    fn own_losses(&self) -> u64 {
+        self.lost & !self.lost_in_outage
+    }
+
     /// Records a pong. `fastest` is the best round trip of any link to the peer.
     pub fn on_answer(&mut self, answer: Answer, fastest: Option<Span>, now: Instant) {
         let Answer { round_trip, lost, loaded } = answer;
@@ -111,7 +128,9 @@ impl Quality {
         let gap = ((1 << lost) - 1) << 1;
         self.lost = self.lost << (lost + 1) | gap;
         self.lost_idle = self.lost_idle << (lost + 1) | if loaded { 0 } else { gap };
-        let weight = series(self.lost) + series(self.lost_idle);
+        let ends_outage = std::mem::take(&mut self.is_in_outage);
+        self.lost_in_outage = self.lost_in_outage << (lost + 1) | if ends_outage { gap } else { 0 };
+        let weight = series(self.own_losses()) + series(self.lost_idle & !self.lost_in_outage);
 
         if self.is_impaired() {
             match count >= SLOW_PONGS / 4 || weight >= LOSS_WEIGHT / 2 {
@@ -127,7 +146,8 @@ impl Quality {
     }
 
     pub fn summary(&self) -> LinkQuality {
-        let condition = match (self.is_impaired(), self.slow, self.lost) {
+        let lost = self.own_losses();
+        let condition = match (self.is_impaired(), self.slow, lost) {
             (false, ..) => Condition::Good,
             (true, Some(_), _) => Condition::Slow,
             (true, None, 1..) => Condition::Lossy,
@@ -135,11 +155,11 @@ impl Quality {
         };
         // With three or more series of losses, only the pings since the oldest loss count. Earlier ones may precede the
         // fault, and would dilute the loss percentage.
-        let pings = if series(self.lost) > 2 { u64::BITS - self.lost.leading_zeros() } else { u64::BITS };
+        let pings = if series(lost) > 2 { u64::BITS - lost.leading_zeros() } else { u64::BITS };
         LinkQuality {
             condition,
             round_trip_us: u32::try_from(self.round_trip.0 / 1000).unwrap_or(u32::MAX),
-            loss_percent: self.lost.count_ones() * 100 / pings,
+            loss_percent: lost.count_ones() * 100 / pings,
         }
     }
 }

@@ -37,6 +37,8 @@ const SAMPLE_FRAMES: usize = 4;
 /// If the first frame of a batch needs this many retransmissions, single datagrams are being lost too, so the loss is
 /// not blamed on GSO.
 const RESENDS_MAX: u32 = 3;
+/// If a token needs `RESENDS_MAX` retransmissions and none arrives for this long, the network is away altogether.
+const OUTAGE_MIN: Duration = Duration::from_secs(1);
 
 /// The leading frames of a batch, tracked until all members have confirmed them.
 #[derive(Debug)]
@@ -87,6 +89,10 @@ struct Tracker {
     highest: Option<Seq>,
     /// The `token_seq` (which counts hops) and aru of the last token received.
     token: Option<(Seq, Seq)>,
+    /// When that token arrived.
+    token_arrived: Option<Instant>,
+    /// How often this node has sent a token since then.
+    tokens_sent: u32,
     samples: VecDeque<Sample>,
 }
 
@@ -106,6 +112,7 @@ impl Tracker {
     fn on_send(&mut self, run: &Run, follows_batch: bool) -> bool {
         if let Some(token) = token(run.frame(0)) {
             self.enter(token.ring);
+            self.tokens_sent = self.tokens_sent.saturating_add(1);
             return follows_batch;
         }
         let Some(Mcast { ring, seq, encapsulated, .. }) = data_header(run.frame(0)) else { return false };
@@ -136,6 +143,13 @@ impl Tracker {
         for header in run.frames().map_while(data_header).take_while(|header| header.seq.is_up_to(newest)) {
             self.on_request(header.ring, header.seq);
         }
+    }
+
+    /// Records that a new token has arrived, and returns whether it ends an outage.
+    fn ends_outage(&mut self, now: Instant) -> bool {
+        let previous = self.token_arrived.replace(now);
+        let tokens_sent = std::mem::take(&mut self.tokens_sent);
+        tokens_sent > RESENDS_MAX && previous.is_some_and(|previous| now - previous >= OUTAGE_MIN)
     }
 
     fn take_confirmed(&mut self, stable: Seq) -> Option<Sample> {
@@ -214,6 +228,14 @@ impl OffloadGuard {
         let Some(stable) = token(run.frame(run.len() - 1)).and_then(|token| self.tracker.on_token(&token)) else {
             return;
         };
+        // The losses of several outages must not add up. An outage either breaks the ring or holds up its token.
+        if self.tracker.token_arrived.is_none() {
+            self.losses = Losses::default();
+        }
+        if self.tracker.ends_outage(now) {
+            self.tracker.samples.clear();
+            self.losses = Losses::default();
+        }
         while let Some(sample) = self.tracker.take_confirmed(stable) {
             if sample.requested.count_ones() < sample.frames {
                 self.on_arrival(&sample);

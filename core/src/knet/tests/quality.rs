@@ -182,6 +182,22 @@ fn outages_and_pauses_of_the_peer_impair_no_link() {
 }
 
 #[test]
+fn repeated_outages_of_all_links_are_not_loss() {
+    for working in [[1500, 1500], [1500, 0]] {
+        let mut pair = Pair::new(Policy::Passive);
+        for _ in 0..6 {
+            pair.path_mtu = [0; 2];
+            pair.run(10_000);
+            pair.path_mtu = working;
+            pair.run(500);
+        }
+        pair.run(500);
+        assert!(pair.connected()[0]);
+        assert_eq!((pair.impairments(), pair.quality(0).loss_percent), (vec![0, 0], 0));
+    }
+}
+
+#[test]
 fn data_returns_after_a_probation_that_doubles_with_each_relapse() {
     let mut pair = Pair::new(Policy::Passive);
     // The first probation is 128 pongs at intervals of 50 ms. After 10 minutes without a fault, it is that short again.

@@ -22,6 +22,8 @@ enum Fate {
     RepairedByPeer,
     /// All are lost, and arrive only with the last of `RESENDS_MAX` retransmissions.
     Outage,
+    /// All are lost, and so is the token for 10 s. Then their first retransmission arrives.
+    SwitchAway,
 }
 
 struct Harness {
@@ -101,10 +103,15 @@ impl Harness {
         let (before, first) = (self.seq, self.seq.next());
         self.seq = before.plus(count);
         let token = self.token(self.seq, &[]);
-        let batching = self.send([data(first, count, size), token])[0].1;
+        let batching = self.send([data(first, count, size), token.clone()])[0].1;
+        if matches!(fate, Fate::SwitchAway) {
+            (0..RESENDS_MAX).for_each(|_| _ = self.send([token.clone()]));
+            self.now += Duration::from_secs(10);
+        }
         let (from, rounds) = match fate {
             Fate::LostFrom(from) => (from, 1),
             Fate::Outage => (0, RESENDS_MAX),
+            Fate::SwitchAway => (0, 1),
             Fate::Arrives | Fate::RepairedByPeer => (0, 0),
         };
         let lost: Vec<Seq> = (from..count).map(|at| first.plus(at)).collect();
@@ -171,6 +178,23 @@ fn overflow_outages_and_occasional_loss_leave_offload_on() {
     let mut harness = Harness::new();
     assert_eq!([harness.batches(Fate::LostFrom(1)), harness.batches(Fate::Outage)], [100, 100]);
     assert_eq!(harness.batches_until_off(10, 2000), 2000);
+    assert_eq!(harness.log, []);
+}
+
+#[test]
+fn outages_that_hold_up_the_token_leave_offload_on() {
+    let mut harness = Harness::new();
+    assert_eq!(harness.batches(Fate::SwitchAway), 100);
+    assert_eq!(harness.log, []);
+}
+
+#[test]
+fn the_losses_of_several_rings_do_not_add_up() {
+    let mut harness = Harness::new();
+    for _ in 0..2 * EXCESS_MAX {
+        assert!(harness.visit(20, FULL, Fate::LostFrom(0)));
+        harness.guard.tracker.enter(RingId::default());
+    }
     assert_eq!(harness.log, []);
 }
 
