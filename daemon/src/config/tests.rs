@@ -3,6 +3,7 @@
 
 mod failures;
 mod forms;
+mod hints;
 mod knet;
 mod legacy;
 mod meaning;
