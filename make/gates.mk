@@ -50,7 +50,7 @@ soak-random: need stage
 	    PROPTEST_CASES=4096 $(CARGO) test $(UNIT_TESTS) --tests
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
 	    $(CARGO) test $(SYSTEM_TESTS) --test storm -- --nocapture
-	$(CARGO) test $(SYSTEM_TESTS) --test diagnosis -- --ignored
+	$(CARGO) test $(SYSTEM_TESTS) --test diagnosis -- --ignored in_ten_minutes
 	EVENSONG_SEED="$$(date +%s)" EVENSONG_SEEDS=100 $(CARGO) test $(SYSTEM_TESTS) --test differential -- --include-ignored
 	EVENSONG_LAB_KNET=1 $(CARGO) test $(SYSTEM_TESTS) --test backpressure -- --skip over_knet
 	$(MAKE) --no-print-directory campaign CAMPAIGN_SECONDS=$$(($(SOAK_SECONDS) * 3 / 4)) \

@@ -87,7 +87,8 @@ help-all::
 	@echo '                     the tests of make check, for an ordinary user with the limits of stock Debian; needs root'
 	@echo '  make test-slow     test-loaded and test-stack; needs root and make deps COROSYNC=1'
 	@echo '  make test-loaded   the long tests of the commands and of the event loop'
-	@echo '  make test-stack    the long tests with pacemaker or a quorum device, and the rolling switch from corosync'
+	@echo '  make test-stack    the long tests with pacemaker or a quorum device, the rolling switch from corosync, and'
+	@echo '                     the rarer advice of evensong status'
 	@echo '  make test-failures fail each kind of system call of a running daemon, and exhaust its limits; needs root'
 	@echo '  make test-replica  replicated state and an election in C, through 50 faults; needs root'
 	@echo '  make test-upgrade  build releases 0.1.0 to 0.6.0 from git, and run their clients and daemons with this build'
@@ -158,9 +159,10 @@ test-slow:
 	@$(MAKE) --no-print-directory -j1 --keep-going test-loaded test-stack
 
 test-loaded: SLOW_TESTS = --test commands --test event_loop
-test-stack: SLOW_TESTS = --test rolling --test stack
+test-stack: SLOW_TESTS = --test rolling --test stack --test diagnosis
 test-loaded test-stack: need stage
-	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast $(SLOW_TESTS) -- --ignored --skip from_a_release --test-threads 1 --show-output
+	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast $(SLOW_TESTS) -- --ignored --skip from_a_release --skip in_ten_minutes \
+	    --test-threads 1 --show-output
 
 test-failures: need stage
 	$(CARGO) test $(SYSTEM_TESTS) --test lifecycle -- --ignored system_calls::

@@ -62,7 +62,7 @@ const FILES: Fault = Fault { repair: |scene| scene.restore_files(), ..RESTART };
 const RELOAD: Fault = Fault {
     repair: |scene| {
         scene.restore_files();
-        scene.reload().expect_success();
+        scene.run_advised(3, "corosync-cfgtool");
     },
     ..RESTART
 };
@@ -129,7 +129,7 @@ const BLACK_HOLE: Fault = Fault {
 };
 
 /// Selects corosync's membership algorithm instead of evensong's fast membership.
-fn classic(config: Config) -> Config {
+pub fn classic(config: Config) -> Config {
     config.section("evensong {\n  fast_membership: no\n}")
 }
 
@@ -176,6 +176,7 @@ pub static FAULTS: &[Fault] = &[
         repair: |scene| {
             assert!(scene.lab.nodes().iter().all(|node| !node.log().contains("misconfiguration")), "{}", scene.lab.log_tails());
             scene.lab.loss(3, 0);
+            scene.await_advice(1, "recovering", "No action is needed");
         },
         shown: ("lossy", &[3]), words: "Link 0 to node3 is lossy", ..NETWORK
     },
@@ -211,8 +212,9 @@ pub static FAULTS: &[Fault] = &[
     },
     Fault {
         name: "quorum option",
-        inject: |scene| { scene.edit("corosync_votequorum", "corosync_votequorum\nlast_man_standing: 1"); scene.reload().expect_success(); },
-        shown: ("settings_differ", &[3]), words: "quorum.last_man_standing is 1 instead of 0", ..RELOAD
+        inject: |scene| scene.restart_edited("corosync_votequorum", "corosync_votequorum\nlast_man_standing: 1"),
+        repair: |scene| { scene.restore_files(); scene.apply_as_advised() },
+        shown: ("settings_differ", &[3]), words: "quorum.last_man_standing is 1 instead of 0", ..RESTART
     },
     Fault {
         name: "file not copied", config: || knet().totem("config_version: 1"),
@@ -229,6 +231,11 @@ pub static FAULTS: &[Fault] = &[
     },
     Fault {
         name: "syntax error", inject: |scene| scene.edit("nodelist {", "nodelist"),
+        repair: |scene| {
+            let check = format!("! {} 2>&1", scene.advised_command("corosync -t"));
+            assert!(scene.lab.node(3).shell(&check).contains("error: "));
+            scene.restore_files();
+        },
         shown: ("start_fails", &[3]), words: "would fail: /etc/corosync/corosync.conf:", ..FILES
     },
     Fault {
@@ -302,7 +309,7 @@ pub static FAULTS: &[Fault] = &[
     Fault {
         name: "key open to all",
         inject: |scene| { scene.shell(&format!("chmod 644 {KEY}")); scene.assert_test_warns("mode 0644") },
-        repair: |scene| scene.shell(&format!("chmod o-rw {KEY}")),
+        repair: |scene| scene.shell(&format!("{} {KEY}", scene.advised_command("chmod"))),
         shown: ("exposed_key", &[3]), words: "mode 0644", ..RESTART
     },
     Fault {
@@ -335,7 +342,11 @@ pub static FAULTS: &[Fault] = &[
     Fault { name: "only cable, udpu", config: udpu, ..CABLE },
     Fault { name: "only cable, udp, classic", config: || classic(udpu().transport("udp")), ..CABLE },
     Fault { name: "pair cut, knet", ..PAIR },
-    Fault { name: "pair cut, udpu", config: udpu, ..PAIR },
+    // Node 3 sees no reason why node 2 is not in its ring. It refers to node 2, which has named the pair.
+    Fault {
+        name: "pair cut, udpu", config: udpu,
+        repair: |scene| { scene.await_advice(3, "apart", "run evensong status there"); scene.lab.heal() }, ..PAIR
+    },
     // The nodes that stay in the ring must not blame the MTU.
     Fault {
         name: "pair cut beside the representative", config: one_link, inject: |scene| scene.lab.cut(2, 3),
@@ -403,7 +414,8 @@ pub static FAULTS: &[Fault] = &[
             scene.socket = scene.lab.node(3).within(|| std::net::UdpSocket::bind("0.0.0.0:5406")).ok();
             scene.restart_with(|_| {});
         },
-        repair: |scene| scene.socket = None, shown: ("local_link", &[3]), words: "ss -ulnp sport = :5406", ..RESTART
+        repair: |scene| { assert!(scene.run_advised(3, "ss -").contains("0.0.0.0:5406")); scene.socket = None },
+        shown: ("local_link", &[3]), words: "ss -ulnp sport = :5406", ..RESTART
     },
     Fault {
         name: "wrong address of a peer", inject: |scene| scene.restart_edited("ring1_addr: 10.88.1.1", "ring1_addr: 10.88.1.9"),
@@ -417,7 +429,8 @@ pub static FAULTS: &[Fault] = &[
         shown: ("stopped", &[3]), words: "clean shutdown", third: third_shows(("wrong_name", &[2])), ..RESTART
     },
     Fault {
-        name: "name unknown", inject: |scene| name_link(scene, ""), repair: repair_name,
+        name: "name unknown", inject: |scene| name_link(scene, ""),
+        repair: |scene| scene.shell("echo '10.88.1.1 second' >> /etc/hosts"),
         shown: ("unresolved", &[3]), words: "node3 cannot resolve", ..RESTART
     },
     Fault {
@@ -450,7 +463,7 @@ pub static FAULTS: &[Fault] = &[
     Fault {
         name: "client blocks its group",
         config: || knet().section("evensong {\n  reader_backlog_soft: 2M\n  reader_timeout_ms: 600000\n}"),
-        inject: |scene| scene.stall_reader(40),
+        inject: |scene| { scene.stall_reader(40); scene.await_advice(1, "client_blocked", ""); },
         shown: ("blocked_group", &[3]), words: "Group held is blocked", also: &["client_behind", "client_blocked"], ..CLIENTS
     },
     Fault {
@@ -476,7 +489,7 @@ pub static FAULTS: &[Fault] = &[
     Fault {
         name: "paused",
         inject: |scene| { scene.lab.node(3).pause(); std::thread::sleep(Duration::from_millis(2500)); scene.lab.node(3).resume() },
-        repair: |scene| _ = scene.lab.node(3).tool("corosync-cmapctl -C schedmiss"),
+        repair: |scene| _ = scene.run_advised(3, "corosync-cmapctl"),
         shown: ("paused", &[3]), words: "on node3 was not scheduled", ..RESTART
     },
     // An overloaded host must not be reported as a lossy link.
@@ -492,5 +505,61 @@ pub static FAULTS: &[Fault] = &[
     Fault {
         name: "sentinel killed", inject: |scene| scene.shell("kill -KILL $(pidof evensong-sentinel)"),
         shown: ("no_sentinel", &[3]), words: "The sentinel is not running on node3", ..RESTART
+    },
+];
+
+/// Drops the packets from `from` on link 1 when they arrive at `to`.
+fn drop_on_link_1(scene: &Scene, from: usize, to: usize, condition: &str) {
+    let chain = "add table inet f\nadd chain inet f input { type filter hook input priority 0; }";
+    scene.lab.rules(to, &format!("{chain}\nadd rule inet f input ip saddr 10.88.1.{from} {condition} drop\n"));
+}
+
+/// The faults that `make test` leaves out, because they are rare, or only vary the remedy of another row.
+#[rustfmt::skip]
+pub static SLOW_FAULTS: &[Fault] = &[
+    Fault {
+        name: "MTU black hole that stays, knet_mtu", config: || one_link().totem("knet_mtu: 1500"), words: "totem.knet_mtu",
+        repair: |scene| { scene.change_all(one_link()); scene.reload().expect_success(); scene.reload_on(3).expect_success(); },
+        ..BLACK_HOLE
+    },
+    Fault {
+        name: "packets of one node lost on link 1", inject: |scene| (1..=2).for_each(|to| drop_on_link_1(scene, 3, to, "")),
+        repair: |scene| (1..=2).for_each(|node| _ = scene.lab.node(node).shell("nft delete table inet f")),
+        shown: ("one_way", &[3]), words: "Check the outbound firewall", ..RESTART
+    },
+    Fault {
+        name: "one direction of a pair lost on link 1", inject: |scene| drop_on_link_1(scene, 1, 3, ""),
+        shown: ("one_way", &[1, 3]), words: "the route from node1 to node3", ..FIREWALL
+    },
+    Fault {
+        name: "link 1 passes only pings",
+        inject: |scene| {
+            (1..=2).for_each(|from| drop_on_link_1(scene, from, 3, "ip length > 400"));
+            // A link is probed when it comes up.
+            scene.restart_with(|_| {});
+        },
+        shown: ("data_path", &[3]), words: "drops packets of the minimum MTU", ..FIREWALL
+    },
+    Fault {
+        name: "own name unknown", inject: |scene| scene.restart_edited("ring1_addr: 10.88.1.3", "ring1_addr: third"),
+        repair: |scene| scene.shell("echo '10.88.1.3 third' >> /etc/hosts"),
+        shown: ("local_link", &[3]), words: "Correct the node's entry in /etc/hosts", ..RESTART
+    },
+    Fault {
+        name: "limit on clients too low", config: || knet().section("evensong {\n  ipc_clients_max: 16\n}"),
+        inject: |scene| scene.connect_idle_clients(16),
+        repair: |scene| { scene.restart_edited("ipc_clients_max: 16", "ipc_clients_max: 64"); scene.connect_idle_clients(16) },
+        shown: ("client_limit", &[3]), words: "raise the limit and restart", ..RESTART
+    },
+    Fault {
+        name: "log directory missing",
+        inject: |scene| scene.restart_edited("to_logfile: no", "to_logfile: yes\nlogfile: /var/lib/corosync/logs/log"),
+        repair: |scene| scene.shell("mkdir /var/lib/corosync/logs; corosync-cfgtool -L"),
+        shown: ("daemon_error", &[3]), words: "logs/log", ..RESTART
+    },
+    Fault {
+        name: "invalid totem key", inject: |scene| scene.shell("corosync-cmapctl -s totem.token u32 1"),
+        repair: |scene| _ = scene.reload().expect_success(),
+        shown: ("service", &[3]), words: "totem settings in cmap are ignored", also: &["settings_differ"], ..RESTART
     },
 ];

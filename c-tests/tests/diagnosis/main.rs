@@ -1,12 +1,18 @@
 //! `evensong status`, `evensong history` and `corosync-cfgtool -R` name the faulty node and the cause.
 //!
 //! The main test injects each fault of the table in `faults.rs` into a cluster of its own, checks the diagnosis on
-//! every node, and repairs the fault.
+//! every node, and repairs the fault as advised. The cases in `quorum.rs`, `changes.rs` and `waits.rs` follow the advice
+//! for longer stories. `remedies.rs` lists all advice with its tests.
 
+mod case;
+mod changes;
 mod faults;
 mod history;
 mod members;
+mod quorum;
+mod remedies;
 mod scene;
+mod waits;
 
 use std::cell::RefCell;
 use std::sync::Mutex;
@@ -16,7 +22,8 @@ use c_tests::lab::Group;
 use c_tests::stage;
 use serde_json::Value;
 
-use faults::{Fault, FAULTS};
+use case::{Case, Tier};
+use faults::{Fault, FAULTS, SLOW_FAULTS};
 use scene::{knet, Scene};
 
 /// Labs that run at once. They mostly wait for timeouts.
@@ -48,7 +55,8 @@ impl Fault {
                 return Err(format!("{answers:#?}"));
             }
         }
-        advice.replace(find(&answers[0], self.shown).expect("the problem was just found")["advice"].to_string());
+        let problem = find(&answers[0], self.shown).expect("the problem was just found");
+        advice.replace(problem["advice"].as_str().expect("a text").to_owned());
         let Some(Some(shown)) = self.third else { return Ok(()) };
         let problems = scene.problems(&[3], false).remove(0);
         find(&problems, shown).map(drop).ok_or_else(|| format!("on node 3: {problems:#?}"))
@@ -71,23 +79,25 @@ impl Fault {
         scene.lab.node(1).wait_for_log(self.logged.unwrap_or(self.words));
         (self.repair)(&mut scene);
         scene.await_health("after the repair");
+        remedies::assert_shown(self.name, &scene.shown());
     }
 }
 
-/// `EVENSONG_FAULTS` selects the faults whose names contain one of its comma-separated parts.
-#[test]
-fn every_node_names_each_fault_and_is_healthy_after_the_repair() {
+/// Runs the `rows` in parallel, and fails with the names of those that failed. `EVENSONG_FAULTS` selects the rows whose
+/// names contain one of its comma-separated parts.
+fn run_each<Row: Sync>(rows: Vec<&Row>, name: fn(&Row) -> &'static str, run: fn(&Row)) {
     let wanted = std::env::var("EVENSONG_FAULTS").unwrap_or_default();
-    let selected = FAULTS.iter().filter(|fault| wanted.split(',').any(|part| fault.name.contains(part)));
+    let selected = rows.into_iter().filter(|row| wanted.split(',').any(|part| name(row).contains(part)));
     let (queue, failed) = (Mutex::new(selected), Mutex::new(Vec::new()));
     let next = || queue.lock().expect("not poisoned").next();
     std::thread::scope(|scope| {
         for _ in 0..PARALLEL {
             scope.spawn(|| {
-                while let Some(fault) = next() {
-                    let thread = std::thread::Builder::new().name(fault.name.to_owned());
-                    if thread.spawn(|| fault.run()).expect("a thread").join().is_err() {
-                        failed.lock().expect("not poisoned").push(fault.name);
+                while let Some(row) = next() {
+                    let thread = std::thread::Builder::new().name(name(row).to_owned());
+                    let result = thread.spawn_scoped(scope, move || run(row)).expect("a thread").join();
+                    if result.is_err() {
+                        failed.lock().expect("not poisoned").push(name(row));
                     }
                 }
             });
@@ -96,11 +106,40 @@ fn every_node_names_each_fault_and_is_healthy_after_the_repair() {
     assert_eq!(failed.into_inner().expect("not poisoned"), [""; 0]);
 }
 
+fn run_cases(tier: Tier) {
+    let cases = [waits::CASES, quorum::CASES, changes::CASES].into_iter().flatten();
+    run_each(cases.filter(|case| case.tier == tier).collect(), |case| case.name, Case::run);
+}
+
+#[test]
+fn every_node_names_each_fault_and_is_healthy_after_the_repair() {
+    run_each(FAULTS.iter().collect(), |fault| fault.name, Fault::run);
+}
+
+#[test]
+#[ignore = "takes a minute; make test-slow runs it"]
+fn the_rarer_faults_are_named_and_repaired_too() {
+    run_each(SLOW_FAULTS.iter().collect(), |fault| fault.name, Fault::run);
+}
+
+#[test]
+fn following_the_advice_ends_the_problem() {
+    run_cases(Tier::Always);
+}
+
+#[test]
+#[ignore = "takes a few minutes; make test-slow runs it"]
+fn following_the_advice_ends_the_problem_in_the_rarer_cases() {
+    run_cases(Tier::Slow);
+}
+
 #[test]
 fn the_troubleshooting_page_has_the_kind_of_each_fault() {
     let page = std::fs::read_to_string(stage::root().join("docs/operating/TROUBLESHOOTING.md")).expect("the page");
-    let kinds =
-        FAULTS.iter().flat_map(|fault| [fault.shown.0].into_iter().chain(fault.third.flatten().map(|shown| shown.0)));
+    let kinds = FAULTS
+        .iter()
+        .chain(SLOW_FAULTS)
+        .flat_map(|fault| [fault.shown.0].into_iter().chain(fault.third.flatten().map(|shown| shown.0)));
     assert_eq!(Vec::from_iter(kinds.filter(|kind| !page.contains(&format!("`{kind}`")))), [""; 0]);
     assert!(FAULTS.len() >= 40);
 }

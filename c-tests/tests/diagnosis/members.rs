@@ -28,14 +28,6 @@ fn a_reload_names_the_members_on_which_it_failed() {
     scene.reload().expect_success();
 }
 
-#[test]
-fn a_reload_with_a_changed_address_advises_adding_another_link() {
-    let Some(scene) = Scene::form(knet()) else { return };
-    scene.edit("ring0_addr: 10.88.0.2", "ring0_addr: 10.88.7.2");
-    let done = scene.reload();
-    assert!(done.stderr.contains("add the new addresses as another link"), "{done:?}");
-}
-
 /// The daemon exits within moments of its first packets, which must not count as a node that runs but is unreachable.
 #[test]
 fn a_start_with_an_old_config_version_is_never_blamed_on_the_network() {
@@ -75,10 +67,8 @@ fn status_shows_each_build_and_what_is_unknown() {
     let version = version.trim().strip_prefix("evensong ").expect("a version");
     assert!(!version.starts_with("0.1.") && version.contains('+') == stage::root().join(".git").exists(), "{version}");
     assert!(Program::new(stage::daemon()).arg("-v").run().stdout.contains(&format!("evensong {version},")));
-    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_available()) else { return };
-    lab.configure(udpu());
-    lab.form(&[Evensong, Evensong, Corosync]);
-    let scene = Scene { running: Vec::new(), group: None, socket: None, advice: String::new(), config: udpu(), lab };
+    let Some(scene) = Scene::new(3, udpu()).filter(|_| Corosync.is_available()) else { return };
+    scene.lab.form(&[Evensong, Evensong, Corosync]);
     assert!(scene.lab.node(1).log().contains(&format!("Evensong {version} ")));
     let expected = format!(
         "\nVersion   corosync on node3\n          evensong {version} on node1, node2\n\

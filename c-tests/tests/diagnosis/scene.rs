@@ -1,6 +1,8 @@
-//! `Scene`: a cluster of three nodes, with methods to inject faults and to query the diagnostic commands. Methods that
+//! `Scene`: a cluster, usually of three nodes, with methods to inject faults and to query the diagnostic commands. Methods that
 //! take no node act on node 3, where most faults are injected, unless they concern the whole cluster.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use c_tests::compile::source;
@@ -28,6 +30,11 @@ pub fn knet() -> Config {
     one_link().links(&[0, 1])
 }
 
+/// The commands that `advice` has in backquotes.
+pub fn quoted(advice: &str) -> Vec<&str> {
+    advice.split('`').skip(1).step_by(2).collect()
+}
+
 pub struct Scene {
     /// Programs that run until the repair.
     pub running: Vec<Running>,
@@ -38,16 +45,41 @@ pub struct Scene {
     pub config: Config,
     /// What status has advised for the fault.
     pub advice: String,
+    /// All advice that status and reloads have given.
+    shown: RefCell<BTreeSet<String>>,
     pub lab: Lab,
 }
 
 impl Scene {
-    pub fn form(config: Config) -> Option<Scene> {
-        let lab = Lab::new(3)?;
+    /// Configures this many nodes, and starts none.
+    pub fn new(nodes: usize, config: Config) -> Option<Scene> {
+        let lab = Lab::new(nodes)?;
         lab.configure(config.clone());
         lab.disable_gso();
-        lab.form(&[Evensong; 3]);
-        Some(Scene { running: Vec::new(), group: None, socket: None, advice: String::new(), config, lab })
+        let shown = RefCell::default();
+        Some(Scene { running: Vec::new(), group: None, socket: None, advice: String::new(), shown, config, lab })
+    }
+
+    pub fn form(config: Config) -> Option<Scene> {
+        let scene = Scene::new(3, config)?;
+        scene.start_all();
+        Some(scene)
+    }
+
+    pub fn start_all(&self) {
+        self.lab.form(&vec![Evensong; self.lab.nodes().len()]);
+    }
+
+    pub fn numbers(&self) -> Vec<usize> {
+        (1..=self.lab.nodes().len()).collect()
+    }
+
+    pub fn note_shown(&self, advice: &str) {
+        self.shown.borrow_mut().insert(advice.to_owned());
+    }
+
+    pub fn shown(&self) -> String {
+        self.shown.borrow().iter().cloned().collect::<Vec<_>>().join("\n")
     }
 
     fn command(&self, node: usize, line: &str) -> Program {
@@ -75,6 +107,9 @@ impl Scene {
             problems
         };
         let answers: Vec<Vec<Value>> = running.into_iter().map(problems).collect();
+        for problem in answers.iter().flatten() {
+            self.note_shown(problem["advice"].as_str().expect("a text"));
+        }
         if !pauses && answers.concat().iter().any(|problem| problem["kind"] == "paused") {
             nodes.iter().for_each(|node| _ = self.lab.node(*node).tool("corosync-cmapctl -C schedmiss"));
         }
@@ -90,10 +125,69 @@ impl Scene {
         }
     }
 
+    /// Waits until `select` finds a problem among those of `node`, and returns it.
+    #[track_caller]
+    fn await_problem(&self, node: usize, what: &str, select: impl Fn(&[Value]) -> Option<&Value>) -> Value {
+        let found = RefCell::new(Value::Null);
+        self.await_ok(what, |scene| {
+            let problems = scene.problems(&[node], false).remove(0);
+            let problem = select(&problems).ok_or_else(|| format!("{problems:#?}"))?;
+            found.replace(problem.clone());
+            Ok(())
+        });
+        found.take()
+    }
+
+    /// Waits until `node` lists a problem of this `kind` whose advice contains `words`, and returns that advice.
+    #[track_caller]
+    pub fn await_advice(&self, node: usize, kind: &str, words: &str) -> String {
+        let advice = |problem: &Value| problem["advice"].as_str().expect("a text").to_owned();
+        let is_wanted = |problem: &&Value| problem["kind"] == kind && advice(problem).contains(words);
+        advice(&self.await_problem(node, &format!("{kind}: {words}"), |problems| problems.iter().find(is_wanted)))
+    }
+
+    /// Waits until `node` lists just one problem, which has this `kind` and contains `words`, and returns it.
+    #[track_caller]
+    pub fn await_only(&self, node: usize, kind: &str, words: &str) -> Value {
+        self.await_problem(node, &format!("only {kind}: {words}"), |problems| match problems {
+            [problem] if problem["kind"] == kind && problem.to_string().contains(words) => Some(problem),
+            _ => None,
+        })
+    }
+
+    /// Waits until the part `quorum` of a node's status satisfies `holds`.
+    #[track_caller]
+    pub fn await_votes(&self, node: usize, what: &str, holds: impl Fn(&Value) -> bool) {
+        self.await_ok(what, |scene| {
+            let status: Value = serde_json::from_str(&scene.evensong(node, "status --json").stdout).expect("JSON");
+            if holds(&status["quorum"]) {
+                return Ok(());
+            }
+            Err(format!("{} {}", status["quorum"], status["problems"]))
+        });
+    }
+
+    /// The command line in `advice` that begins with `program`. It ends with its clause.
+    pub fn advised_command(&self, program: &str) -> &str {
+        let start = self.advice.find(program).unwrap_or_else(|| panic!("no {program} in: {}", self.advice));
+        let rest = &self.advice[start..];
+        let ends = [". ", "; ", " there", " on that"].into_iter().filter_map(|end| rest.find(end));
+        &rest[..ends.min().unwrap_or(rest.len())]
+    }
+
+    /// Runs that command line on `node`, and returns its output.
+    pub fn run_advised(&self, node: usize, program: &str) -> String {
+        self.lab.node(node).shell(self.advised_command(program))
+    }
+
+    /// Waits until no running node lists a problem.
     #[track_caller]
     pub fn await_health(&self, when: &str) {
+        let mut nodes = self.numbers();
+        nodes.retain(|node| self.lab.node(*node).is_running());
+        assert!(!nodes.is_empty(), "no daemon runs {when}\n{}", self.lab.log_tails());
         self.await_ok(&format!("health {when}"), |scene| {
-            let problems = scene.problems(&[1, 2, 3], false);
+            let problems = scene.problems(&nodes, false);
             problems.concat().is_empty().then_some(()).ok_or_else(|| format!("{problems:#?}"))
         });
     }
@@ -136,7 +230,14 @@ impl Scene {
     }
 
     pub fn reload(&self) -> Finished {
-        self.lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-R").timeout(TIMEOUT).run()
+        self.reload_on(1)
+    }
+
+    pub fn reload_on(&self, node: usize) -> Finished {
+        let cfgtool = self.lab.node(node).program(stage::usr().join("sbin/corosync-cfgtool"));
+        let done = cfgtool.arg("-R").timeout(TIMEOUT).run();
+        self.note_shown(&done.stderr);
+        done
     }
 
     /// Makes this configuration the correct one and writes it to all nodes, without a reload.

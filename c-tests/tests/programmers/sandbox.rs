@@ -49,6 +49,17 @@ impl Host {
         assert!(status == Some(code) && text.contains(words), "{line}: {status:?}\n{text}");
     }
 
+    fn await_output(&self, line: &str, words: &str) {
+        let start = Instant::now();
+        loop {
+            let (_, text) = self.output(line);
+            if text.contains(words) {
+                return;
+            }
+            assert!(start.elapsed() < TIMEOUT, "{line}:\n{text}");
+        }
+    }
+
     /// Starts a sandbox of one node with a script as its command, and waits until that has printed `started`.
     fn script(&self, script: &str) -> Running {
         let mut sandbox = self.sandbox("--nodes 1 -- bash -c").arg(script).spawn();
@@ -82,10 +93,11 @@ fn an_ordinary_user_runs_kills_restarts_and_pauses_nodes() {
     host.expect("kill 3", 0, "was out of the ring after");
     host.expect("kill 3", 1, "Node 3 is not running");
     host.expect("run 1 evensong status", 3, "node3 is offline");
-    host.expect("run 1 evensong status", 3, "evensong sandbox restart 3");
+    host.expect("run 1 evensong status", 3, "To bring it back, run: evensong sandbox restart 3");
     host.expect("run 3 evensong status", 1, "evensong sandbox restart 3");
     host.expect("restart 3", 0, "[1, 2, 3]");
     host.expect("pause 1", 0, "was out of the ring after");
+    host.await_output("run 2 evensong status", "After a pause: evensong sandbox resume 1");
     host.expect("resume 1", 0, "[1, 2, 3]");
     host.expect("run 4 true", 1, "nodes 1 to 3");
     host.expect("run 1 no-such-program", 1, "Cannot run no-such-program");
@@ -110,7 +122,7 @@ fn running_nodes_are_split_and_healed_again_and_again() {
     }
     host.expect("split 1 3", 0, "Nodes [2] share a ring.");
     host.expect("run 2 evensong status", 2, "1 of 3 nodes online");
-    host.expect("run 2 evensong status", 2, "evensong sandbox heal");
+    host.expect("run 2 evensong status", 2, "After a split, run: evensong sandbox heal");
     host.expect("restart 3", 0, "the ring of [1, 3]");
     host.expect("heal", 0, "[1, 2, 3]");
 }

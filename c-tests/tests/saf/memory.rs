@@ -20,8 +20,18 @@ fn a_large_checkpoint_ends_no_daemon() {
     assert!(small.is_running(), "{}", small.log());
     small.wait_for_log("Not enough memory for the SA Forum replica");
     lab.wait_for_ring(&[1, 2, 3]);
+    let status = || lab.node(1).program(stage::usr().join("bin/evensong")).arg("status").run();
     lab.wait_until("another node's status names the withdrawal", || {
-        let shown = lab.node(1).program(stage::usr().join("bin/evensong")).arg("status").run();
+        let shown = status();
         shown.code() == Some(3) && shown.stdout.contains("The SA Forum services are off")
+    });
+    assert!(status().stdout.contains("Raise the daemon's memory limit"));
+    // The new process does not have the limit.
+    small.stop();
+    small.restart();
+    lab.wait_for_ring(&[1, 2, 3]);
+    lab.wait_until("the withdrawal has ended", || {
+        let shown = status().stdout;
+        shown.contains("3 of 3 nodes online") && !shown.contains("The SA Forum services are off")
     });
 }

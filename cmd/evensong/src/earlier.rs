@@ -6,7 +6,7 @@
 use evensong_command::output::status::{Node, Problem, Snapshot};
 use evensong_command::quorum::Cluster as Votes;
 use evensong_core::stats::health as keys;
-use evensong_daemon::health::diagnosis::{self, diagnose, Cluster, Layout, Listed, Member, Severity};
+use evensong_daemon::health::diagnosis::{self, diagnose, Advice, Cluster, Layout, Listed, Member, Severity};
 use evensong_daemon::health::{Finding, Kind, Summary};
 use evensong_daemon::net::TransportKind;
 use evensong_proto::Value;
@@ -14,14 +14,21 @@ use evensong_proto::Value;
 use crate::source::Keys;
 
 /// Diagnoses problems from the local node's view alone. `votes` is used to query votequorum, and `has_device` says
-/// whether a quorum device is configured.
-pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_device: bool) -> Vec<Problem> {
+/// whether a quorum device is configured. `tracked_votes` are the stored expected votes, or 0.
+pub fn problems(
+    snapshot: &Snapshot,
+    statistics: &Keys,
+    votes: &Votes,
+    has_device: bool,
+    tracked_votes: u32,
+) -> Vec<Problem> {
     let (layout, summary) = (layout(snapshot), summary(snapshot, statistics));
     let info = |node: u32| votes.info(node).and_then(Result::ok);
     let member = |node: &Node| Member {
         node: node.node,
         config_version: node.config_version,
         flags: info(node.node).map(|info| info.flags),
+        votes: info(node.node).map_or(0, |info| info.votes),
         summary: node.local.then_some(&summary),
     };
     let text = |key: &str| statistics.get(key).and_then(Value::as_text).unwrap_or_default();
@@ -29,7 +36,10 @@ pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_devic
         let [what, advice] = keys::diagnosis_keys(subject).map(|key| text(&key));
         let is_stalled = kind == Kind::Delivery && text(keys::DELIVERY) == "stalled";
         let severity = if is_stalled { Severity::Critical } else { Severity::Warning };
-        (!what.is_empty()).then(|| diagnosis::Problem { severity, ..diagnosis::Problem::new(kind, &[], what, advice) })
+        (!what.is_empty()).then(|| diagnosis::Problem {
+            severity,
+            ..diagnosis::Problem::new(kind, &[], what, Advice::passed_on(advice))
+        })
     };
     // The kind of problem for each of `keys::SUBJECTS`, in the same order.
     let kinds = [Kind::Delivery, Kind::Unstable, Kind::PartialConnectivity, Kind::BlockedGroup];
@@ -38,6 +48,7 @@ pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_devic
         ring: 0,
         members: snapshot.nodes.iter().filter(|node| node.member).map(member).collect(),
         votes: info(snapshot.node),
+        tracked_votes,
         withheld: None,
         has_device,
         observed: keys::SUBJECTS.iter().zip(kinds).filter_map(observed).collect(),

@@ -122,6 +122,7 @@ fn record(event: &str, Problem { kind, nodes, link, what, .. }: &Problem) -> Rec
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::health::diagnosis::Advice;
 
     /// Calls `update` once per second for 40 s, and returns the records. `state` gives the problem and the absent nodes
     /// for each second.
@@ -129,8 +130,10 @@ mod tests {
         let (mut alarms, start, mut recorded) = (Alarms::default(), Instant::now(), Vec::new());
         for second in 0..40 {
             let (problem, absent) = state(second);
-            let problem =
-                problem.map(|(kind, nodes)| Problem { absent: absent.to_vec(), ..Problem::new(kind, nodes, "", "") });
+            let problem = problem.map(|(kind, nodes)| Problem {
+                absent: absent.to_vec(),
+                ..Problem::new(kind, nodes, "", Advice::passed_on(""))
+            });
             let circumstances = Circumstances { absent, progress: start, now: start + Duration::from_secs(second) };
             for Record { event, cause, duration_ms, .. } in alarms.update(problem.as_slice(), circumstances) {
                 recorded.push(format!("{second} {event} {} {}", cause.unwrap_or_default(), duration_ms.unwrap_or(0)));

@@ -30,6 +30,7 @@ pub fn run(data: &[u8]) {
         ring: RING,
         members,
         votes: None,
+        tracked_votes: 0,
         withheld: None,
         has_device: false,
         observed: Vec::new(),

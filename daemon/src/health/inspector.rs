@@ -170,29 +170,58 @@ impl Check {
 }
 
 fn watched_files(setup: &Setup) -> Vec<PathBuf> {
-    let Source::File(file) = &setup.source else { return Vec::new() };
-    vec![file.clone(), file.with_file_name("uidgid.d"), setup.key_file.clone(), HOSTS.into()]
+    let file = match &setup.source {
+        Source::File(file) => file.as_path(),
+        Source::BuiltIn => Path::new(config::DEFAULT_FILE),
+    };
+    vec![file.to_owned(), file.with_file_name("uidgid.d"), setup.key_file.clone(), HOSTS.into()]
 }
 
-/// Loads the configuration as a start would, and compares it with the running one. A node without peers reports only
-/// whether the start would fail.
+/// Loads the configuration as a start would, and compares it with the running one. A node that has no peers, and would
+/// get none, reports only whether the start would fail or a reload would be refused.
 fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
-    let Source::File(_) = active.source else { return Vec::new() };
-    let (next, notes) = match config::load(active.source.clone(), "").for_start() {
-        Ok(next) if active.has_peers => (Setup::new(&next), next.notes),
-        Ok(_) => return Vec::new(),
+    let source = match &active.source {
+        Source::File(_) => active.source.clone(),
+        // A file may have appeared since the start.
+        Source::BuiltIn => Source::locate(None),
+    };
+    if source == Source::BuiltIn {
+        return Vec::new();
+    }
+    let config = match config::load(source, "").for_start() {
+        Ok(config) => config,
         Err(rejected) => return vec![Finding::new(Kind::StartFails, rejected.first())],
     };
+    let next = Setup::new(&config);
+    let mut findings = Vec::from_iter(file_change(active, &next));
+    if !active.has_peers && !next.has_peers {
+        findings.retain(|change| !change.advice.is_empty());
+        return findings;
+    }
+    if active.has_peers && next.crypto != active.crypto {
+        findings.push(Finding::new(Kind::KeyChanged, ""));
+    }
+    findings.extend(config.notes.iter().filter_map(concern).filter(|finding| finding.kind != Kind::WrongName));
+    findings
+}
+
+/// Reports the essential settings in which a valid file differs from the active configuration, and how to apply them.
+fn file_change(active: &Setup, next: &Setup) -> Option<Finding> {
     let changed = active.essentials.iter().filter(|(name, value)| next.essentials.get(*name) != Some(value));
-    let changed: Vec<&str> = changed.map(|(name, _)| name.as_str()).collect();
-    let file = (!changed.is_empty()).then(|| {
-        let reloaded = config::reload(active.source.clone(), &active.keys).config;
-        let needs_restart = reloaded.is_none_or(|reloaded| Setup::new(&reloaded).essentials != next.essentials);
-        Finding { figure: needs_restart.into(), ..Finding::new(Kind::FileChanged, changed.join(", ")) }
-    });
-    let key = (next.crypto != active.crypto).then(|| Finding::new(Kind::KeyChanged, ""));
-    let concerns = notes.iter().filter_map(concern).filter(|finding| finding.kind != Kind::WrongName);
-    file.into_iter().chain(key).chain(concerns).collect()
+    let mut changed: Vec<&str> = changed.map(|(name, _)| name.as_str()).collect();
+    if changed.is_empty() && next.keys == active.keys {
+        return None;
+    }
+    let reloaded = config::reload(active.source.clone(), &active.keys).for_start();
+    let refusal = reloaded.as_ref().err().and_then(|rejected| rejected.0.first());
+    if changed.is_empty() {
+        // Any change is essential if it blocks all reloads.
+        changed.push(&refusal?.key);
+    }
+    let applies_all = |config| Setup::new(config).reloaded_over(active).essentials == next.essentials;
+    let needs_restart = !reloaded.as_ref().is_ok_and(applies_all);
+    let advice = refusal.map(|problem| problem.hint.clone()).unwrap_or_default();
+    Some(Finding { figure: needs_restart.into(), advice, ..Finding::new(Kind::FileChanged, changed.join(", ")) })
 }
 
 fn concern(note: &Problem) -> Option<Finding> {

@@ -79,6 +79,8 @@ const STALLS_REPORTED: u32 = 3;
 const STALL_MIN: Duration = Duration::from_millis(500);
 /// A received packet counts as evidence for at least this long, however short the ping interval is.
 const FRESH_MIN: Duration = Duration::from_secs(3);
+/// The cmap key with the expected votes that `expected_votes_tracking` has stored.
+pub const TRACKED_VOTES: &str = "runtime.votequorum.ev_tracking_barrier";
 
 fn duration(span: Span) -> Duration {
     Duration::from_nanos(span.0)
@@ -268,7 +270,7 @@ impl Health {
         self.history.add(match result {
             Ok(setup) => {
                 self.peers.retain_listed(&setup.layout);
-                self.setup = Arc::new(setup);
+                self.setup = Arc::new(setup.reloaded_over(&self.setup));
                 Record::new(event::RELOAD, format!("Reloaded, as requested {by}"))
             }
             Err(error) => {
@@ -309,7 +311,7 @@ impl Health {
         findings.extend(self.own_findings(node, &report, server, now));
         findings.extend(net.map(|net| self.network_findings(node, net, &report, now)).unwrap_or_default());
         findings.extend(self.overload.finding(&findings, now));
-        let settings = setup::shared_settings(node.config(), &self.setup.layout, |key| node.map().get(key));
+        let settings = self.setup.shared_settings(node.config(), |key| node.map().get(key));
         let (ring, version) = (self.peers.ring.seq, std::mem::take(&mut self.summary.version));
         self.summary = Summary { ring, version, settings, reload: self.reloads.last.clone(), findings }.bounded();
         let progress = now.checked_sub(duration(report.since_progress)).unwrap_or(now);
@@ -394,6 +396,7 @@ impl Health {
             node: *id,
             config_version: config_version(node, *id),
             flags: node.votes_of(NodeId(*id)).map(|info| info.flags),
+            votes: node.votes_of(NodeId(*id)).map_or(0, |info| info.votes),
             summary: match *id == self.setup.node {
                 true => Some(&self.summary),
                 false => self.peers.records.get(id).and_then(|peer| peer.summary.as_ref()),
@@ -407,6 +410,7 @@ impl Health {
             ring: self.peers.ring.seq,
             members: self.peers.members.iter().map(member).collect(),
             votes: node.votes_of(node.id()),
+            tracked_votes: tracked_votes(node),
             withheld: report.quorum,
             has_device: node.config().quorum.device.is_some(),
             observed: delivery.into_iter().chain(group).collect(),
@@ -455,6 +459,13 @@ fn failure_findings(known: &[Finding], now: Instant) -> Vec<Finding> {
         listed.retain(|operation, _| !matches!(operation, Operation::State | Operation::History));
     }
     listed.into_values().map(|detail| Finding::new(Kind::DaemonError, detail)).collect()
+}
+
+fn tracked_votes(node: &Node) -> u32 {
+    match node.map().get(TRACKED_VOTES) {
+        Some(Value::U32(votes)) => *votes,
+        _ => 0,
+    }
 }
 
 fn config_version(node: &Node, of: u32) -> u64 {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use evensong_core::config::quorum::QuorumOptions;
 use evensong_core::config::NodeConfig;
 use evensong_proto::Value;
 
@@ -40,6 +41,11 @@ pub struct Setup {
     /// The settings that must be the same in the file and in the active configuration. Otherwise a restarted node would
     /// no longer match the cluster.
     pub(super) essentials: BTreeMap<String, String>,
+    /// The quorum options in the file.
+    pub(super) quorum: QuorumOptions,
+    /// The quorum options with which the daemon started. A reload does not change most of them, although cmap then
+    /// shows the new values.
+    pub(super) quorum_at_start: QuorumOptions,
     /// The configuration as cmap keys.
     pub(super) keys: Keys,
     /// If this configuration comes from a reload, the changed keys that the reload could not apply.
@@ -74,6 +80,7 @@ impl Setup {
             is_sandbox: config::is_in_sandbox(),
         };
         let mut essentials = shared_settings(&config.node, &layout, |key| config.keys.get(key));
+        essentials.extend(start_options(&config.node.quorum, &config.node.quorum));
         let hosts: Vec<_> = layout.nodes.iter().map(|(id, node)| (id, &node.hosts)).collect();
         let group = config.net.as_ref().map(|net| (net.group, net.broadcast));
         essentials.extend(
@@ -103,19 +110,58 @@ impl Setup {
                 .unwrap_or_default(),
             frame_size: config.node.frame_size,
             essentials,
+            quorum: config.node.quorum.clone(),
+            quorum_at_start: config.node.quorum.clone(),
             keys: config.keys.clone(),
             not_applied: not_applied.map(|note| note.key.clone()).collect(),
         }
     }
+
+    /// The setup that is in effect after a daemon with the `active` one has reloaded this one.
+    pub(super) fn reloaded_over(mut self, active: &Setup) -> Setup {
+        self.quorum_at_start.clone_from(&active.quorum_at_start);
+        self.essentials.extend(start_options(&self.quorum, &self.quorum_at_start));
+        self
+    }
+
+    /// The active settings that all members must share, by name. `config` is the node's current configuration, which
+    /// clients can change, and `get` reads a key of the configuration map.
+    pub(super) fn shared_settings<'a>(
+        &self,
+        config: &NodeConfig,
+        get: impl Fn(&str) -> Option<&'a Value>,
+    ) -> BTreeMap<String, String> {
+        let mut settings = shared_settings(config, &self.layout, get);
+        settings.extend(start_options(&config.quorum, &self.quorum_at_start));
+        settings
+    }
 }
 
-/// The settings that all members must share, by name. `get` reads a key of the configuration map.
-pub fn shared_settings<'a>(
+fn flag(is_set: bool) -> String {
+    u8::from(is_set).to_string()
+}
+
+/// The shared quorum options that votequorum reads only at the start. An unset `wait_for_all` follows the `current`
+/// value of `two_node`.
+fn start_options(current: &QuorumOptions, at_start: &QuorumOptions) -> [(String, String); 4] {
+    let chosen = at_start.auto_tie_breaker_node.as_deref().unwrap_or("lowest");
+    let tie_breaker = if at_start.auto_tie_breaker { chosen } else { "0" };
+    let options = [
+        ("quorum.wait_for_all", flag(at_start.wait_for_all.unwrap_or(current.two_node))),
+        ("quorum.last_man_standing", flag(at_start.last_man_standing)),
+        ("quorum.allow_downscale", flag(at_start.allow_downscale)),
+        ("quorum.auto_tie_breaker", tie_breaker.to_owned()),
+    ];
+    options.map(|(name, value)| (name.to_owned(), value))
+}
+
+/// The other settings that all members must share, by name. `get` reads a key of the configuration map.
+fn shared_settings<'a>(
     config: &NodeConfig,
     layout: &Layout,
     get: impl Fn(&str) -> Option<&'a Value>,
 ) -> BTreeMap<String, String> {
-    let (quorum, flag) = (&config.quorum, |set: bool| u8::from(set).to_string());
+    let quorum = &config.quorum;
     let number =
         |number: Option<u32>| number.filter(|number| *number > 0).map_or("unset".to_owned(), |it| it.to_string());
     let key = |(key, default): (&'static str, &str)| {
@@ -128,7 +174,6 @@ pub fn shared_settings<'a>(
         (key, get(key).and_then(shown).unwrap_or_else(|| default.to_owned()))
     };
     let ports: Vec<String> = layout.ports.iter().map(|(link, port)| format!("link {link} on port {port}")).collect();
-    let tie_breaker = quorum.auto_tie_breaker.then(|| quorum.auto_tie_breaker_node.as_deref().unwrap_or("lowest"));
     let device = quorum.device.as_ref().map(|device| format!("a device with votes {}", number(device.votes)));
     let typed = [
         ("totem.cluster_name", config.cluster_name.clone()),
@@ -138,10 +183,6 @@ pub fn shared_settings<'a>(
         ("quorum.provider", if quorum.votequorum { "corosync_votequorum" } else { "none" }.to_owned()),
         ("quorum.expected_votes", number(quorum.expected_votes)),
         ("quorum.two_node", flag(quorum.two_node)),
-        ("quorum.wait_for_all", flag(quorum.wait_for_all.unwrap_or(quorum.two_node))),
-        ("quorum.last_man_standing", flag(quorum.last_man_standing)),
-        ("quorum.allow_downscale", flag(quorum.allow_downscale)),
-        ("quorum.auto_tie_breaker", tie_breaker.unwrap_or("0").to_owned()),
         ("quorum.device", device.unwrap_or_else(|| "none".to_owned())),
     ];
     let nodelist = (!config.discovery).then(|| ("nodelist", nodelist_digest(config)));

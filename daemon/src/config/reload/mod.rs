@@ -16,7 +16,7 @@ use evensong_proto::Value;
 
 use crate::config::host::Host;
 use crate::config::keys::tree::Section;
-use crate::config::problem::{Concern, Problems, Severity, Topic};
+use crate::config::problem::{Concern, Problem, Problems, Severity, Topic};
 use crate::config::settings::map::{value, Keys};
 use crate::config::settings::nodes::{Node, LINKS_MAX};
 use crate::config::settings::Settings;
@@ -71,12 +71,8 @@ fn check_nodes(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: 
     if let Some(own) = own.filter(|own| *own != u64::from(id.0)) {
         let at = nodes.iter().zip(ids).find(|(_, other)| **other == id).map(|(node, _)| &node.at);
         let text = format!("a reload cannot change the local nodeid from {own} to {}", id.0);
-        problems.add(Severity::Error, at, "nodelist.node.nodeid", text).hint("restart the daemon to change it");
+        problems.add(Severity::Error, at, "nodelist.node.nodeid", text).hint("restart the daemon");
     }
-    let hint = match before.get("totem.transport").and_then(Value::as_text) {
-        None | Some("knet") => "add the new addresses as another link and reload, then remove the old link and reload",
-        Some(_) => "stop that node, remove it and reload; then add it with the new address, reload and start it",
-    };
     for (node, id) in nodes.iter().zip(ids) {
         let same = |key: &&String| key.ends_with(".nodeid") && before.get(*key) == Some(&Value::U32(id.0));
         let Some(old) = before.keys().find(same).and_then(|key| key.strip_suffix(".nodeid")) else { continue };
@@ -95,11 +91,28 @@ fn check_nodes(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: 
                     problems.warning(line, &key, text);
                 }
                 Hosts::NewUnknown(reason) => {
-                    problems.error(line, &key, format!("cannot check the change of {change}: {reason}"));
+                    let text = format!("cannot check the change of {change}: {reason}");
+                    problems.error(line, &key, text).hint("add the new name to /etc/hosts or DNS, and reload");
                 }
-                Hosts::Different => problems.error(line, &key, format!("a reload cannot change {change}")).hint(hint),
+                Hosts::Different => {
+                    advise_on_address(problems.error(line, &key, format!("a reload cannot change {change}")), before);
+                }
             }
         }
+    }
+}
+
+/// Adds the hint how to give a node another address.
+fn advise_on_address(problem: &mut Problem, before: &Keys) {
+    // A single node, such as one that has started with a distribution's example file, has no ring to preserve.
+    let has_peers = before.contains_key("nodelist.node.1.nodeid");
+    let is_knet = matches!(before.get("totem.transport").and_then(Value::as_text), None | Some("knet"));
+    if !has_peers {
+        problem.hint("restart the daemon");
+    } else if is_knet {
+        problem.hint("add the new addresses as another link and reload, then remove the old link and reload");
+    } else {
+        problem.hint("stop that node, remove it and reload; then add it with the new address, reload and start it");
     }
 }
 

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use super::advice::{advice, Advice};
 use super::links::{self, distinct, Reports, ONE_SIDED};
-use super::{Cluster, Problem};
+use super::{Cause, Cluster, Problem};
 use crate::health::summary::{Finding, Kind};
 
 /// The findings about one absent node, each with the member that reported it.
@@ -123,11 +124,14 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     }
     let is_cut_off = cluster.members.len() == 1 && groups.len() == 1 && absent.len() > 1;
     let kind = |kind: Kind| if kind == Kind::Silent && is_cut_off { Kind::NoContact } else { kind };
-    let forget = if cluster.layout.discovery { ". If it is gone for good, run corosync-cfgtool -R" } else { "" };
     let beyond = groups.iter().filter(|((cause, _), _)| may_be_cut_off(*cause)).map(|(_, it)| it.nodes.len()).sum();
     let problem = |((cause, _), group): (&(Kind, &str), &Group<'_>)| {
-        let problem = describe(cluster, kind(*cause), group, beyond);
-        Problem { advice: problem.advice.clone() + forget, absent: group.nodes.clone(), ..problem }
+        let mut problem = describe(cluster, kind(*cause), group, beyond);
+        if cluster.layout.discovery {
+            let forget = advice!("If it is gone for good, run corosync-cfgtool -R");
+            problem.advice = Advice::passed_on(problem.advice).and(forget).into();
+        }
+        Problem { absent: group.nodes.clone(), cause: Cause::of_absence(cluster, *cause), ..problem }
     };
     groups.iter().map(problem).collect()
 }
@@ -164,13 +168,13 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
             (
                 blamed,
                 what,
-                format!("Check the firewalls and routes on that path for {ports}, and that the nodelists are the same"),
+                advice!("Check the firewalls and routes on that path for {ports}, and that the nodelists are the same"),
             )
         }
         (Kind::Lossy, _) => (
             fewer.clone(),
             format!("Packet loss keeps {} out of the ring", layout.names(fewer)),
-            "Check the cables, bonds and switch ports there; the node rejoins when the loss ends".to_owned(),
+            advice!("Check the cables, bonds and switch ports there; the node rejoins when the loss ends"),
         ),
         (Kind::DataPath, _) => (
             fewer.clone(),
@@ -178,54 +182,52 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
                 "{are} not in the ring: at the last attempt, small packets passed to and from {}, but data did not",
                 layout.names(&reports.reporters())
             ),
-            layout.data_path.remedy().to_owned(),
+            Advice::passed_on(layout.data_path.remedy()),
         ),
         (Kind::Frozen, _) => (
             nodes.clone(),
             format!("{are} offline: the daemon exists, but does not run"),
-            "It is stopped, starved of CPU or blocked on I/O: check the load, swapping and any debugger there"
-                .to_owned(),
+            advice!("It is stopped, starved of CPU or blocked on I/O: check the load, swapping and any debugger there"),
         ),
         (Kind::Probation, _) => (
             nodes.clone(),
             format!("{are} on probation after a removal; admission needs {} s more of stable contact", reports.least),
-            "evensong history shows the cause. Repair it; restarting the daemon there ends the probation".to_owned(),
+            advice!("evensong history shows the cause. Repair it; restarting the daemon there ends the probation"),
         ),
         (Kind::Apart, _) => (
             nodes.clone(),
             format!("{are} running, but not in this ring"),
-            "This is normal for some seconds after a start or a fault. If it lasts, run evensong status there"
-                .to_owned(),
+            advice!("This is normal for some seconds after a start or a fault. If it lasts, run evensong status there"),
         ),
         (Kind::Outdated, _) => (
             nodes.clone(),
             format!("{are} offline with an outdated configuration: {detail}"),
-            format!("Copy corosync.conf from a member to {names}, then start the daemon there"),
+            advice!("Copy corosync.conf from a member to {names}, then start the daemon there"),
         ),
         (Kind::Killed, _) => (
             nodes.clone(),
             format!("{are} offline: {detail} with corosync-cfgtool -k"),
-            format!("To bring it back, run there: {start}"),
+            advice!("To bring it back, run there: {start}"),
         ),
         (Kind::Stopped, _) => (
             nodes.clone(),
             format!("{are} offline after a clean shutdown"),
-            format!("To bring it back, run there: {start}"),
+            advice!("To bring it back, run there: {start}"),
         ),
         (Kind::Crashed, _) => (
             nodes.clone(),
             format!("{are} offline: the daemon crashed or was killed"),
-            format!("Read the log and evensong history there, then run: {start}"),
+            advice!("Read the log and evensong history there, then run: {start}"),
         ),
         (Kind::Stalls, _) => (
             nodes.clone(),
             format!("{are} offline: removed for stalling the ring repeatedly"),
-            "Check for packet loss, a flapping link or overload there".to_owned(),
+            advice!("Check for packet loss, a flapping link or overload there"),
         ),
         (Kind::NoContact, _) => (
             members.clone(),
             format!("{} has lost contact with all other nodes: {are} offline", layout.names(&members)),
-            format!("First check this node's cable, switch port and firewall ({ports}), then whether the others run. If it is a virtual machine, it may have been paused, which it cannot notice itself"),
+            advice!("First check this node's cable, switch port and firewall ({ports}), then whether the others run. If it is a virtual machine, it may have been paused, which it cannot notice itself"),
         ),
         _ => return offline(cluster, kind, nodes),
     };
@@ -239,8 +241,12 @@ fn offline(cluster: &Cluster<'_>, kind: Kind, nodes: &[u32]) -> Problem {
     let address = layout.host(nodes.first().copied().unwrap_or_default(), None);
     let what = format!("{are} offline{}", if kind == Kind::Silent { ": contact was lost" } else { " (never seen)" });
     let foreign_node = cluster.findings().find(|(_, finding)| finding.kind == Kind::Stranger);
-    let hint = foreign_node.map(|(_, finding)| format!(". It may use another address: {}", finding.detail));
-    let advice = format!("Check the host and its daemon, `ping {address}`, and that firewalls admit {ports}");
-    let advice = advice + if kind == Kind::Silent { ". A paused virtual machine is silent too" } else { "" };
-    Problem::new(kind, nodes, what, advice + &hint.unwrap_or_default())
+    let mut advice = advice!("Check the host and its daemon, `ping {address}`, and that firewalls admit {ports}");
+    if kind == Kind::Silent {
+        advice = advice.and(advice!("A paused virtual machine is silent too"));
+    }
+    if let Some((_, finding)) = foreign_node {
+        advice = advice.and(advice!("It may use another address: {}", finding.detail));
+    }
+    Problem::new(kind, nodes, what, advice)
 }

@@ -5,12 +5,21 @@ use std::collections::BTreeMap;
 
 use evensong_core::service::votequorum::info_flag::{DEVICE, DEVICE_ALIVE, DEVICE_VOTES};
 
-use super::{Cluster, Layout, Problem};
+use super::advice::{advice, Advice};
+use super::{Cause, Cluster, Layout, Problem};
 use crate::health::summary::{Finding, Kind};
 
 /// Of the settings that members compare, those that a reload does not change.
-const NEED_RESTART: [&str; 5] =
-    ["totem.cluster_name", "totem.netmtu", "totem.link_mode", "totem.interface", "quorum.provider"];
+const NEED_RESTART: [&str; 8] = [
+    "totem.cluster_name",
+    "totem.netmtu",
+    "totem.link_mode",
+    "totem.interface",
+    "quorum.provider",
+    "quorum.last_man_standing",
+    "quorum.allow_downscale",
+    "quorum.auto_tie_breaker",
+];
 
 pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = own_findings(cluster).chain(config_version(cluster)).collect();
@@ -33,8 +42,10 @@ fn stalling(cluster: &Cluster<'_>) -> Option<Problem> {
     let nodes = Vec::from_iter(blame.iter().filter(|(_, (reporters, _))| *reporters == most).map(|(node, _)| *node));
     let subject = cluster.layout.subject(&nodes, "keeps", "keep");
     let what = format!("{subject} stalling the ring: about {} s without delivery recently", ms.div_ceil(1000));
-    let advice = "Check for a flapping link, a busy switch port or pauses there, or stop that daemon. \
-                  evensong.stall_budget_ms removes such a node automatically";
+    let advice = advice!(
+        "Check for a flapping link, a busy switch port or pauses there, or stop that daemon. \
+         evensong.stall_budget_ms removes such a node automatically"
+    );
     Some(Problem::new(Kind::Stalling, &nodes, what, advice))
 }
 
@@ -51,24 +62,25 @@ fn own_findings<'a>(cluster: &'a Cluster<'_>) -> impl Iterator<Item = Problem> +
         *worst = (*worst).max(*figure);
     }
     groups.into_iter().filter_map(|((kind, link, detail, advice), (nodes, figure))| {
-        let finding = Finding { link, figure, ..Finding::new(kind, detail) };
+        let finding = Finding { link, figure, advice: advice.clone(), ..Finding::new(kind, detail) };
         let (what, advice) = match kind {
             Kind::LocalLink => local_link(cluster, &nodes, &finding),
-            Kind::Service => (format!("On {}: {detail}", cluster.layout.names(&nodes)), advice.clone()),
+            Kind::Service => (format!("On {}: {detail}", cluster.layout.names(&nodes)), Advice::passed_on(advice)),
             _ => describe(cluster.layout, &nodes, &finding)?,
         };
-        Some(Problem { link, ..Problem::new(kind, &nodes, what, advice) })
+        let cause = Cause::of_own_finding(cluster, &nodes, &finding);
+        Some(Problem { link, cause, ..Problem::new(kind, &nodes, what, advice) })
     })
 }
 
-fn local_link(cluster: &Cluster<'_>, nodes: &[u32], Finding { link, detail, .. }: &Finding) -> (String, String) {
+fn local_link(cluster: &Cluster<'_>, nodes: &[u32], Finding { link, detail, .. }: &Finding) -> (String, Advice) {
     let port = link.and_then(|link| cluster.layout.ports.get(&link)).copied().unwrap_or_default();
     let advice = if detail.contains("in use") {
-        format!("Stop the process that holds the port (possibly corosync); find it with ss -ulnp sport = :{port}")
+        advice!("Stop the process that holds the port (possibly corosync); find it with ss -ulnp sport = :{port}")
     } else if detail.contains("resolve") {
-        "Correct the node's entry in /etc/hosts, or put an address that peers can reach in the nodelist".to_owned()
+        advice!("Correct the node's entry in /etc/hosts, or put an address that peers can reach in the nodelist")
     } else {
-        "Check that the interface is up and has the node's address from corosync.conf: ip address".to_owned()
+        advice!("Check that the interface is up and has the node's address from corosync.conf: ip address")
     };
     match cluster.is_isolated() {
         true => (format!("This node is isolated. {detail}"), advice),
@@ -82,96 +94,102 @@ fn local_link(cluster: &Cluster<'_>, nodes: &[u32], Finding { link, detail, .. }
 fn describe(
     layout: &Layout,
     nodes: &[u32],
-    Finding { kind, detail, figure, .. }: &Finding,
-) -> Option<(String, String)> {
+    Finding { kind, detail, advice, figure, .. }: &Finding,
+) -> Option<(String, Advice)> {
     let names = layout.names(nodes);
     let (what, advice) = match kind {
         Kind::StartFails => (
             format!("The next start on {names} would fail: {detail}"),
-            "Repair that before the next restart; corosync -t there lists all errors",
+            advice!("Repair that before the next restart; corosync -t there lists all errors"),
         ),
         Kind::ReloadFailed => (
             format!("The last reload failed on {names}, so the previous configuration remains active: {detail}"),
-            "Repair the file there, then run corosync-cfgtool -R",
+            advice!("Repair the file there, then run corosync-cfgtool -R"),
         ),
         Kind::KeyChanged => (
             format!("The key, cipher or hash on disk on {names} is not the one in use, so a restart would isolate the node"),
-            "Restore it from another member, or put the new one on all nodes and run corosync-cfgtool -R",
+            advice!("Restore it from another member, or put the new one on all nodes and run corosync-cfgtool -R"),
         ),
-        // For this kind, `figure` is 1 if the change needs a restart.
+        // For this kind, `figure` is 1 if a reload cannot apply the change. If a reload would even be refused, `advice`
+        // has the remedy that the refusal names.
+        Kind::FileChanged if !advice.is_empty() => (
+            format!("The file on {names} differs from the active configuration in {detail}, which a reload cannot apply"),
+            advice!("To apply it, {advice}. Otherwise restore it"),
+        ),
         Kind::FileChanged if *figure != 0 => (
             format!("The file on {names} differs from the active configuration in {detail}, which a reload cannot apply"),
-            "Restore it, or put the same file on all nodes and restart the daemons; evensong report there shows the changes",
+            advice!("Restore it, or put the same file on all nodes and restart each daemon that has yet to apply it; \
+             evensong report there shows the changes"),
         ),
         Kind::FileChanged => (
             format!("The file on {names} differs from the active configuration in {detail}"),
-            "Restore it, or put the same file on all nodes and run corosync-cfgtool -R; evensong report there shows the changes",
+            advice!("Restore it, or put the same file on all nodes and run corosync-cfgtool -R; evensong report there shows the changes"),
         ),
         Kind::NameMoved => (
             format!("On {names}, {detail}"),
-            "If that is a mistake, correct /etc/hosts or DNS there. Otherwise run corosync-cfgtool -R there: \
-             a link that is down then uses the new address, and a working link after the next restart",
+            advice!("If that is a mistake, correct /etc/hosts or DNS there. Otherwise run corosync-cfgtool -R there: \
+             a link that is down then uses the new address, and a working link after the next restart"),
         ),
         Kind::WrongName => (
             format!("This node runs as {names}: {detail}"),
-            "Correct the host name or the nodelist, and restart the daemon",
+            advice!("Correct the host name or the nodelist, and restart the daemon"),
         ),
         Kind::ExposedKey => (
             format!("On {names}, {detail}"),
-            "Run chmod o-rw on that file. If a user may have read the key, rotate it",
+            advice!("Run chmod o-rw on that file. If a user may have read the key, rotate it"),
         ),
         Kind::Fips => (
             format!("FIPS mode is on for {names}, but evensong's cryptography is not FIPS-validated"),
-            "Use corosync where validated cryptography is required",
+            advice!("Use corosync where validated cryptography is required"),
         ),
         Kind::StateDir => (
             format!("{names} cannot write to the state directory {detail}"),
-            "Free space or repair the permissions; until then ring ids and the history are not stored",
+            advice!("Free space or repair the permissions; until then ring ids and the history are not stored"),
         ),
         Kind::Paused => (
             format!("The daemon on {names} was not scheduled for {figure} ms within the last 10 minutes"),
-            "The host is overloaded, swapping or was paused. To clear this, run there: corosync-cmapctl -C schedmiss",
+            advice!("The host is overloaded, swapping or was paused. To clear this, run there: corosync-cmapctl -C schedmiss"),
         ),
         Kind::Overloaded => (
             format!("{} overloaded: the daemon keeps running about {figure} ms late, which delays messages and can make links look slow or lossy", layout.subject(nodes, "is", "are")),
-            "Check the CPU load and swapping there, and on the hypervisor of a virtual machine",
+            advice!("Check the CPU load and swapping there, and on the hypervisor of a virtual machine"),
         ),
         Kind::Probation => (
             format!("{} on probation after a removal; admission needs {figure} s more of stable contact", layout.subject(nodes, "is", "are")),
-            "evensong history shows the cause. Repair it; restarting the daemon there ends the probation",
+            advice!("evensong history shows the cause. Repair it; restarting the daemon there ends the probation"),
         ),
         Kind::NoSentinel => (
             format!("The sentinel is not running on {names}: a crash there is noticed only after the failure timeout"),
-            "The log there says why. Restart that daemon to replace it",
+            advice!("The log there says why. Restart that daemon to replace it"),
         ),
         Kind::DaemonError => (
             format!("The daemon on {names} {detail}"),
-            "Check the memory, descriptors and disks of that host, and the daemon's log",
+            advice!("Check the memory, descriptors and disks of that host, and the daemon's log"),
         ),
         Kind::Retransmits => (
             format!("{} {figure} % of the data frames again: the network is dropping packets", layout.subject(nodes, "must request", "must request")),
-            "Check for a congested switch port, an MTU mismatch or a faulty cable, also at the senders: ip -s link",
+            advice!("Check for a congested switch port, an MTU mismatch or a faulty cable, also at the senders: ip -s link"),
         ),
         Kind::ClientBlocked => (
             format!("On {names}, {detail}"),
-            "A reader that stops reading is disconnected after evensong.reader_timeout_ms, or replica_timeout_ms for a replica. \
-             A sender that is behind itself must dispatch",
+            advice!("A reader that stops reading is disconnected after evensong.reader_timeout_ms, or replica_timeout_ms for a replica. \
+             A sender that is behind itself must dispatch"),
         ),
         Kind::ClientBehind => (
             format!("On {names}, {detail} is behind and not reading: {figure} events queued"),
-            "No action is needed if it catches up. Above evensong.reader_backlog_soft it blocks its groups' senders",
+            advice!("No action is needed if it catches up. Above evensong.reader_backlog_soft it blocks its groups' senders"),
         ),
         Kind::ClientLimit => (
             format!("{} new clients: evensong.{detail} is reached", layout.subject(nodes, "refuses", "refuse")),
-            "Look for a program that leaks connections (ss -xp), or raise the limit and restart that daemon",
+            advice!("Look for a program that leaks connections (ss -xp), or raise the limit and restart that daemon"),
         ),
         Kind::Other => (
             format!("{} a problem that this release does not know: {detail}", layout.subject(nodes, "reports", "report")),
-            "Run evensong status there",
+            advice!("Run evensong status there"),
         ),
         _ => return None,
     };
-    Some((what, advice.to_owned()))
+    Some((what, advice))
 }
 
 fn config_version(cluster: &Cluster<'_>) -> Option<Problem> {
@@ -181,15 +199,44 @@ fn config_version(cluster: &Cluster<'_>) -> Option<Problem> {
     let (title, version) = (cluster.layout.title(newest.node), newest.config_version);
     let what =
         format!("Configurations differ: {title} has version {version}, {} an older one", cluster.layout.names(&older));
-    let advice = format!("Copy corosync.conf from {title} to all nodes, then run corosync-cfgtool -R");
-    Some(Problem::new(Kind::SettingsDiffer, &older, what, advice))
+    let advice = advice!("Copy corosync.conf from {title} to all nodes, then run corosync-cfgtool -R");
+    let cause = Cause::of_outdated_settings(cluster, &older, &["totem.config_version"]);
+    Some(Problem { cause, ..Problem::new(Kind::SettingsDiffer, &older, what, advice) })
 }
 
-/// How the settings of some members differ from those of a reference member (`model` below).
+/// How the settings of some members differ from the most common ones.
 #[derive(Debug, Default)]
-struct Differences {
+struct Differences<'a> {
+    /// The settings that differ.
+    names: Vec<&'a str>,
+    /// A description of each difference.
     texts: Vec<String>,
-    needs_restart: bool,
+    /// The members that have the most common values.
+    others: &'a [u32],
+}
+
+impl Differences<'_> {
+    fn needs_restart(&self) -> bool {
+        // A reload changes `wait_for_all` only through `two_node`, which is its default.
+        let has_own_wait = self.names.contains(&"quorum.wait_for_all") && !self.names.contains(&"quorum.two_node");
+        has_own_wait || self.names.iter().any(|name| NEED_RESTART.contains(name))
+    }
+
+    /// The problem of `nodes`, whose settings differ from those of the member `model`.
+    fn problem(&self, cluster: &Cluster<'_>, nodes: &[u32], model: u32) -> Problem {
+        let (names, model) = (cluster.layout.names(nodes), cluster.layout.title(model));
+        let texts = self.texts[..self.texts.len().min(6)].join("; ");
+        let what = format!("Settings on {names} differ from those on {model}: {texts}");
+        let advice = if self.needs_restart() {
+            advice!("Put the same corosync.conf on all nodes, then restart the daemons whose file has changed")
+        } else {
+            advice!("Put the same corosync.conf on all nodes, then run corosync-cfgtool -R")
+        };
+        // Early in a rollout, it is the majority that has the outdated values.
+        let outdated = |side: &[u32]| Cause::of_outdated_settings(cluster, side, &self.names);
+        let cause = outdated(nodes).or_else(|| outdated(self.others));
+        Problem { cause, ..Problem::new(Kind::SettingsDiffer, nodes, what, advice) }
+    }
 }
 
 /// One problem for each set of members whose settings differ from the most common ones.
@@ -200,31 +247,19 @@ fn settings(cluster: &Cluster<'_>) -> Vec<Problem> {
             values.entry(name).or_default().entry(value).or_default().push(node);
         }
     }
-    let mut differences: BTreeMap<(&[u32], u32), Differences> = BTreeMap::new();
+    let mut differences: BTreeMap<(&[u32], u32), Differences<'_>> = BTreeMap::new();
     for (name, sides) in &values {
         let Some((usual, most)) = sides.iter().min_by_key(|(_, nodes)| (Reverse(nodes.len()), nodes[0])) else {
             continue;
         };
         for (value, nodes) in sides.iter().filter(|(value, _)| *value != usual) {
-            let Differences { texts, needs_restart } = differences.entry((nodes, most[0])).or_default();
-            texts.push(format!("{name} is {value} instead of {usual}"));
-            *needs_restart |= NEED_RESTART.contains(name);
+            let found = differences.entry((nodes, most[0])).or_default();
+            found.names.push(name);
+            found.texts.push(format!("{name} is {value} instead of {usual}"));
+            found.others = most;
         }
     }
-    let problem = |((nodes, model), Differences { texts, needs_restart }): ((&[u32], u32), Differences)| {
-        let (names, model) = (cluster.layout.names(nodes), cluster.layout.title(model));
-        let apply =
-            if needs_restart { "restart the daemons whose file has changed" } else { "run corosync-cfgtool -R" };
-        let what =
-            format!("Settings on {names} differ from those on {model}: {}", texts[..texts.len().min(6)].join("; "));
-        Problem::new(
-            Kind::SettingsDiffer,
-            nodes,
-            what,
-            format!("Put the same corosync.conf on all nodes, then {apply}"),
-        )
-    };
-    differences.into_iter().map(problem).collect()
+    differences.iter().map(|((nodes, model), found)| found.problem(cluster, nodes, *model)).collect()
 }
 
 /// Reports quorum devices that are not registered, not alive or not voting. This uses the votequorum flags, which are
@@ -239,22 +274,22 @@ fn device(cluster: &Cluster<'_>) -> Vec<Problem> {
             0,
             Kind::DeviceMissing,
             "is not registered",
-            "Install and start corosync-qdevice there: systemctl enable --now corosync-qdevice",
+            advice!("Install and start corosync-qdevice there: systemctl enable --now corosync-qdevice"),
         ),
         (
             DEVICE,
             Kind::DeviceSilent,
             "is not responding",
-            "Check that corosync-qdevice is running there and can reach its server",
+            advice!("Check that corosync-qdevice is running there and can reach its server"),
         ),
         (
             DEVICE | DEVICE_ALIVE,
             Kind::DeviceNotVoting,
             "is not voting",
-            "It votes for another partition, or has lost its server: corosync-qdevice-tool -s",
+            advice!("It votes for another partition, or has lost its server: corosync-qdevice-tool -s"),
         ),
     ];
-    let problem = |(state, kind, words, advice): (u32, Kind, &str, &str)| {
+    let problem = |(state, kind, words, advice): (u32, Kind, &str, Advice)| {
         let nodes = flags().filter(|(_, flags)| flags & (DEVICE | DEVICE_ALIVE | DEVICE_VOTES) == state);
         let nodes = Some(nodes.map(|(node, _)| node).collect::<Vec<u32>>()).filter(|nodes| !nodes.is_empty())?;
         Some(Problem::new(
@@ -275,7 +310,8 @@ fn unstable(cluster: &Cluster<'_>) -> Option<Problem> {
         views.entry(&finding.peers).or_default().push(finding);
     }
     let (lost, findings) = views.into_iter().min_by_key(|(lost, findings)| (Reverse(findings.len()), lost.len()))?;
-    let advice =
-        "evensong history shows each change. Check for packet loss, a flapping link, and overloaded or crashing nodes";
+    let advice = advice!(
+        "evensong history shows each change. Check for packet loss, a flapping link, and overloaded or crashing nodes"
+    );
     Some(Problem::new(Kind::Unstable, lost, &findings[0].detail, advice))
 }

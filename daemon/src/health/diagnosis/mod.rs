@@ -6,17 +6,21 @@
 //! because the summaries travel over the ring.
 
 mod absent;
+mod advice;
+mod causes;
 mod layout;
 mod links;
 mod members;
+mod quorum;
 mod sandbox;
 
 use evensong_core::health::Diagnosis;
-use evensong_core::service::votequorum::info_flag;
 use evensong_proto::text::printable;
 use evensong_proto::votequorum::Info;
 use serde::Serialize;
 
+pub use self::advice::Advice;
+pub use self::causes::Cause;
 pub use self::layout::{Layout, Listed};
 use super::summary::{Finding, Kind, Summary};
 
@@ -32,6 +36,8 @@ pub struct Member<'a> {
     pub config_version: u64,
     /// Its `VOTEQUORUM_INFO_*` flags; `None` without votequorum.
     pub flags: Option<u32>,
+    /// Its votes; 0 without votequorum.
+    pub votes: u32,
     /// Its latest summary; `None` until one arrives. corosync and early evensong releases send none.
     pub summary: Option<&'a Summary>,
 }
@@ -47,6 +53,8 @@ pub struct Cluster<'a> {
     pub members: Vec<Member<'a>>,
     /// The ring's votes; `None` without votequorum.
     pub votes: Option<Info>,
+    /// The expected votes that `expected_votes_tracking` has stored; 0 without that option.
+    pub tracked_votes: u32,
     /// Why the ring withholds quorum despite its votes, if it does.
     pub withheld: Option<Diagnosis>,
     /// Whether a quorum device is configured.
@@ -83,11 +91,14 @@ pub struct Problem {
     /// The nodes whose absence it explains.
     #[serde(skip)]
     pub absent: Vec<u32>,
+    /// The other problem of which it is a symptom.
+    #[serde(skip)]
+    pub cause: Option<Cause>,
 }
 
 impl Problem {
     /// Creates a problem with the severity `Warning`.
-    pub fn new(kind: Kind, nodes: &[u32], what: impl Into<String>, advice: impl Into<String>) -> Problem {
+    pub fn new(kind: Kind, nodes: &[u32], what: impl Into<String>, advice: Advice) -> Problem {
         Problem {
             severity: Severity::Warning,
             kind,
@@ -96,6 +107,7 @@ impl Problem {
             what: what.into(),
             advice: advice.into(),
             absent: Vec::new(),
+            cause: None,
         }
     }
 
@@ -108,7 +120,7 @@ impl Problem {
     pub fn of_core(kind: Kind, diagnosis: Diagnosis, is_critical: bool) -> Problem {
         let nodes: Vec<u32> = diagnosis.fault.nodes().iter().map(|node| node.0).collect();
         let severity = if is_critical { Severity::Critical } else { Severity::Warning };
-        Problem { severity, ..Problem::new(kind, &nodes, diagnosis.what, diagnosis.advice) }
+        Problem { severity, ..Problem::new(kind, &nodes, diagnosis.what, Advice::passed_on(diagnosis.advice)) }
     }
 }
 
@@ -156,7 +168,8 @@ impl Cluster<'_> {
 
 /// Returns up to `PROBLEMS_MAX` problems, the most severe first.
 pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
-    let mut problems: Vec<Problem> = quorum(cluster).into_iter().chain(cluster.observed.iter().cloned()).collect();
+    let mut problems: Vec<Problem> =
+        quorum::problem(cluster).into_iter().chain(cluster.observed.iter().cloned()).collect();
     if !cluster.is_isolated() {
         problems.extend(absent::problems(cluster));
     }
@@ -164,6 +177,7 @@ pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
     // If a link or delivery problem exists, retransmits are only its symptom.
     let is_explained = problems.iter().any(|problem| problem.link.is_some() || problem.kind == Kind::Delivery);
     problems.extend(members::problems(cluster).into_iter().filter(|it| it.kind != Kind::Retransmits || !is_explained));
+    causes::merge_symptoms(&mut problems);
     if cluster.layout.is_sandbox {
         problems = problems.into_iter().map(sandbox::advise).collect();
     }
@@ -179,33 +193,12 @@ pub fn own_problems(layout: &Layout, node: u32, summary: &Summary) -> Vec<Proble
         ring: summary.ring,
         members,
         votes: None,
+        tracked_votes: 0,
         withheld: None,
         has_device: false,
         observed: Vec::new(),
     };
     members::problems(&cluster).into_iter().map(Problem::printable).collect()
-}
-
-fn quorum(cluster: &Cluster<'_>) -> Option<Problem> {
-    let Info { total, highest_expected: expected, quorum: needed, flags, .. } =
-        *cluster.votes.as_ref().filter(|votes| votes.flags & info_flag::QUORATE == 0)?;
-    let (what, advice) = if cluster.is_isolated() {
-        ("this node is isolated".to_owned(), "Repair the local fault below")
-    } else if let Some(Diagnosis { what, advice, .. }) = &cluster.withheld {
-        (what.clone(), *advice)
-    } else if total >= needed && flags & info_flag::WAIT_FOR_ALL != 0 {
-        (
-            format!("waiting for all nodes (wait_for_all): {total} of {expected} votes"),
-            "Start the other nodes. If one is permanently powered off, remove it from the nodelist",
-        )
-    } else {
-        (
-            format!("{total} of {expected} votes, {needed} needed"),
-            "Bring nodes back online. Only if they are confirmed powered off: corosync-quorumtool -e VOTES",
-        )
-    };
-    let problem = Problem::new(Kind::NoQuorum, &[], format!("No quorum: {what}. Activity blocked"), advice);
-    Some(Problem { severity: Severity::Critical, ..problem })
 }
 
 #[cfg(test)]

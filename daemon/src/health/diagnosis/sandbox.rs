@@ -1,6 +1,7 @@
 //! The advice in `evensong sandbox`. Its nodes have no service manager, cables or firewalls: they fail and return
 //! through its subcommands.
 
+use super::advice::advice;
 use super::Problem;
 use crate::health::summary::Kind;
 
@@ -12,8 +13,8 @@ pub fn advise(problem: Problem) -> Problem {
         _ => format!("evensong sandbox {verb} NODE"),
     };
     let advice = match problem.kind {
-        Kind::Killed | Kind::Stopped | Kind::Crashed => format!("To bring it back, run: {}", command("restart")),
-        Kind::Frozen => format!("To let it continue, run: {}", command("resume")),
+        Kind::Killed | Kind::Stopped | Kind::Crashed => advice!("To bring it back, run: {}", command("restart")),
+        Kind::Frozen => advice!("To let it continue, run: {}", command("resume")),
         Kind::Silent
         | Kind::NoContact
         | Kind::NeverSeen
@@ -21,9 +22,9 @@ pub fn advise(problem: Problem) -> Problem {
         | Kind::OneWay
         | Kind::LinkDown => {
             let [resume, restart] = ["resume", "restart"].map(command);
-            format!("After a split, run: evensong sandbox heal. After a pause: {resume}. After a kill: {restart}")
+            advice!("After a split, run: evensong sandbox heal. After a pause: {resume}. After a kill: {restart}")
         }
         _ => return problem,
     };
-    Problem { advice, ..problem }
+    Problem { advice: advice.into(), ..problem }
 }

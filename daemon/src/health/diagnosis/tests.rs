@@ -35,6 +35,7 @@ fn diagnose_summaries(layout: &Layout, summaries: &[Summary]) -> Vec<Problem> {
         ring: 0,
         members: members.collect(),
         votes: None,
+        tracked_votes: 0,
         withheld: None,
         has_device: false,
         observed: Vec::new(),
@@ -189,6 +190,24 @@ fn the_minority_has_the_wrong_setting() {
         .iter()
         .map(|it| &it.what)
         .eq(["Settings on n1 differ from those on n2: totem.token is 9 instead of 3"]));
+}
+
+#[test]
+fn early_in_a_rollout_the_unapplied_files_explain_the_difference() {
+    let mut all = summaries(3, &[(2, FileChanged, None, &[]), (3, FileChanged, None, &[])]);
+    for (summary, token) in all.iter_mut().zip(["9", "3", "3"]) {
+        summary.settings.insert("totem.token".to_owned(), token.to_owned());
+    }
+    let mut kinds = |changed: [&str; 2]| {
+        for (summary, changed) in all[1..].iter_mut().zip(changed) {
+            summary.findings[0].detail = changed.to_owned();
+        }
+        Vec::from_iter(diagnose_summaries(&layout(3), &all).iter().map(|problem| problem.kind))
+    };
+    assert_eq!(kinds(["totem.token"; 2]), [FileChanged]);
+    // Neither another setting, nor the file of only one of the two members, explains it.
+    assert_eq!(kinds(["totem.token_coefficient"; 2]), [FileChanged, SettingsDiffer]);
+    assert_eq!(kinds(["totem.token", "nodelist"]), [FileChanged, FileChanged, SettingsDiffer]);
 }
 
 #[test]
