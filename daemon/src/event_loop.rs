@@ -504,11 +504,13 @@ impl<S: Environment> EventLoop<S> {
         Ok(())
     }
 
-    /// The time until the next timer of the node or of the IPC server.
+    /// The time until the next timer of the node, of the IPC server, or of a token that waits for the send queue.
     fn next_timer(&self, now: Now) -> Option<Duration> {
         let node = self.node.next_deadline().map(|due| Duration::from_nanos(due.since(now.core).0));
         let ipc = self.ipc.deadline().map(|due| due.saturating_duration_since(now.system));
-        shortest([node, ipc])
+        let token = self.network.as_ref().and_then(Network::token_deadline);
+        let token = token.map(|due| due.saturating_duration_since(now.system));
+        shortest([node, ipc, token])
     }
 
     /// The time until any other part needs the loop. Only blocked clients are still active.

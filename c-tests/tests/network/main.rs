@@ -1,8 +1,9 @@
-//! Rings on slow links, behind shallow queues, with small socket buffers, and on paths that drop large packets or
-//! GSO batches.
+//! Rings on slow links, behind shallow or fair queues, with small socket buffers, and on paths that drop large
+//! packets or GSO batches.
 //!
 //! The tests count token losses, rings and dropped packets. Throughput and latency belong to the benchmark.
 
+mod host_queue;
 mod mtu;
 mod offload;
 mod queues;

@@ -13,7 +13,7 @@ use crate::effects::Effects;
 use crate::health::LivenessSign;
 use crate::ipc::{Now, Submitted};
 use crate::log::flight::{trace, Direction, Traffic};
-use crate::net::{Event, OffloadGuard, Outbox, Transport};
+use crate::net::{Event, OffloadGuard, Outbox, RingLimits, TokenGate, Transport};
 use crate::stats;
 
 /// Most reads from the sockets in one iteration; clients wait meanwhile.
@@ -37,6 +37,7 @@ pub struct Network {
     /// The transport.
     pub net: Box<dyn Transport>,
     offload: OffloadGuard,
+    gate: TokenGate,
     runs: VecDeque<Run>,
     /// Whether the last read left more datagrams in the sockets.
     more: bool,
@@ -55,6 +56,7 @@ impl Network {
         Network {
             net,
             offload: OffloadGuard::default(),
+            gate: TokenGate::default(),
             runs: VecDeque::new(),
             more: false,
             quiet_at: None,
@@ -71,6 +73,7 @@ impl Network {
         for (to, run) in outbox.runs() {
             run.frames().for_each(|frame| self.sent.note(Direction::Out(*to), frame));
             trace(Direction::Out(*to), run);
+            self.gate.on_send(run);
         }
         self.offload.send(outbox, Instant::now(), |part| {
             let batches = self.net.stats().runs;
@@ -79,17 +82,35 @@ impl Network {
         });
     }
 
-    fn receive(&mut self) {
+    fn receive(&mut self, limits: RingLimits) {
         // Both conversions keep the buffer.
         let mut runs = Vec::from(std::mem::take(&mut self.runs));
         self.more = self.net.receive(&mut runs);
-        if !runs.is_empty() {
-            let now = Instant::now();
-            for run in &runs {
-                self.offload.receive(run, now);
-            }
-        }
         self.runs = VecDeque::from(runs);
+        if self.runs.is_empty() {
+            return;
+        }
+        let now = Instant::now();
+        // Each batch moves from the front to the back, unless it is a token that must wait.
+        for _ in 0..self.runs.len() {
+            let Some(run) = self.runs.pop_front() else { break };
+            self.offload.receive(&run, now);
+            let admitted = self.gate.admit(run, limits, now, || self.net.unsent_bytes());
+            self.runs.extend(admitted);
+        }
+    }
+
+    /// Adds a token that waits for this host's send queue to the received frames, if its wait is over.
+    fn release_token(&mut self) {
+        if self.gate.deadline().is_some() {
+            let token = self.gate.release(Instant::now(), || self.net.unsent_bytes());
+            self.runs.extend(token);
+        }
+    }
+
+    /// When a token that waits for this host's send queue must be checked again.
+    pub fn token_deadline(&self) -> Option<Instant> {
+        self.gate.deadline()
     }
 
     fn poll_event(&mut self) -> Option<Event> {
@@ -196,9 +217,12 @@ impl<S: Environment> EventLoop<S> {
         let Some(network) = &mut self.network else { return false };
         if network.runs.is_empty() && !network.is_quiet() {
             network.quiet_at = None;
-            network.net.set_members(self.node.members());
-            network.receive();
+            let members = self.node.members();
+            let token_timeout = Duration::from_nanos(self.node.config().totem.token.0);
+            network.net.set_members(members);
+            network.receive(RingLimits { token_timeout, members: members.len() });
         }
+        network.release_token();
         !network.runs.is_empty()
     }
 

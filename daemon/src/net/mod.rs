@@ -3,8 +3,8 @@
 //! The event loop sees only [`Transport`]; `udp` implements it for udp and udpu, and `knet` for knet. The rest is
 //! shared between transports: sockets with GSO and GRO (`port`), send queues (`sender`), receive buffers (`buffers`),
 //! the resolver (`names`), the interface watch (`interface`) and protocol detection (`foreign`). `offload` sits above a
-//! transport and decides which frames the transport may batch. `crypto` and `compress` are knet's algorithms.
-//! They lie below the settings (`plan`), which name them.
+//! transport and decides which frames the transport may batch, and `token_gate` makes a token wait for the frames that
+//! it has overtaken. `crypto` and `compress` are knet's algorithms. They lie below the settings (`plan`), which name them.
 //!
 //! Frames are passed around in runs: a `Run` is a buffer of consecutive frames of one size, as GSO and GRO use it.
 
@@ -27,6 +27,7 @@ mod route;
 mod sender;
 mod stats;
 mod symptom;
+mod token_gate;
 mod transport;
 mod udp;
 
@@ -41,6 +42,7 @@ pub use port::SocketBuffers;
 pub use route::Route;
 pub use stats::Stats;
 pub use symptom::{Symptom, Symptoms};
+pub use token_gate::{RingLimits, TokenGate};
 pub use transport::{Event, Transport};
 
 /// Starts the configured transport for the local node `node`.

@@ -299,7 +299,8 @@ fn data_header(frame: &[u8]) -> Option<Mcast> {
     Mcast::decode(frame, header.order).ok()
 }
 
-fn token(frame: &[u8]) -> Option<Token> {
+/// Decodes a frame if it is a regular token.
+pub(super) fn token(frame: &[u8]) -> Option<Token> {
     let header = FrameHeader::decode(frame).ok().filter(|header| header.kind == FrameType::Token)?;
     Token::decode(frame, header.order).ok()
 }

@@ -12,6 +12,7 @@ use super::port::{Destination, Port};
 use super::stats::Stats;
 use crate::failures::Operation;
 use crate::log;
+use crate::sys::socket::send_queue_memory;
 
 /// The maximum number of bytes in the queue. Frames that do not fit are dropped.
 const WAITING_MAX: usize = 4 << 20;
@@ -26,12 +27,14 @@ pub struct Sender {
     bytes: usize,
     /// Whether the socket is in the epoll set that reports free space.
     is_watched: bool,
+    /// Whether nothing was sent since [`Sender::unsent_bytes`] found the socket and the queue empty.
+    is_drained: bool,
 }
 
 impl Sender {
     /// Wraps a socket, with an empty queue.
     pub fn new(port: Port) -> Sender {
-        Sender { port, batching: true, waiting: VecDeque::new(), bytes: 0, is_watched: false }
+        Sender { port, batching: true, waiting: VecDeque::new(), bytes: 0, is_watched: false, is_drained: true }
     }
 
     /// See [`Port::retry_offload`].
@@ -51,6 +54,7 @@ impl Sender {
 
     /// Sends frames, and queues those that do not fit into the send buffer.
     pub fn send(&mut self, to: &Destination, list: &[&Run], stats: &mut Stats) {
+        self.is_drained = false;
         // New frames must not overtake queued ones.
         let left = match self.waiting.is_empty() {
             true => self.port.send(to, list, self.batching, stats),
@@ -107,6 +111,19 @@ impl Sender {
             }
             self.waiting.pop_front();
         }
+    }
+
+    /// The bytes that wait in this queue or in the kernel.
+    pub fn unsent_bytes(&mut self) -> usize {
+        if self.is_drained {
+            return 0;
+        }
+        // Only a sandbox that forbids the call makes it fail. The token then does not wait for the kernel's queue, which
+        // costs no more than retransmissions.
+        let in_kernel = send_queue_memory(&self.port).unwrap_or(0);
+        let unsent = self.bytes + in_kernel;
+        self.is_drained = unsent == 0;
+        unsent
     }
 
     /// The number of queued frames.

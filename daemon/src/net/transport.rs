@@ -28,6 +28,10 @@ pub trait Transport: AsFd + Debug + Send {
     /// Sends or queues all frames and empties `outbox`. Order is kept per destination.
     fn send(&mut self, outbox: &mut Outbox);
 
+    /// The bytes that [`send`](Self::send) has taken, and that have not left this host yet. They include the kernel's
+    /// overhead for each packet. Costs a system call for each socket that was used since it was last found empty.
+    fn unsent_bytes(&mut self) -> usize;
+
     /// Appends a bounded batch of received frames. Returns true if more may be waiting.
     fn receive(&mut self, frames: &mut Vec<Run>) -> bool;
 

@@ -28,15 +28,23 @@ pub fn option(socket: &impl AsFd, level: i32, name: i32) -> io::Result<i32> {
     Ok(value)
 }
 
-/// Whether the peer of a Unix stream socket has read every byte that was sent to it.
-pub fn peer_has_read_all(socket: impl AsFd) -> bool {
+/// The kernel memory, in bytes, of the packets that a socket has sent and that are still queued in this host.
+pub fn send_queue_memory(socket: impl AsFd) -> io::Result<usize> {
     let mut memory: libc::c_int = 0;
     // SAFETY: SIOCOUTQ, which equals TIOCOUTQ, writes one integer through the pointer.
     let answer = unsafe { libc::ioctl(socket.as_fd().as_raw_fd(), libc::TIOCOUTQ, &raw mut memory) };
+    if answer == -1 {
+        return Err(io::Error::last_os_error());
+    }
+    usize::try_from(memory).map_err(io::Error::other)
+}
+
+/// Whether the peer of a Unix stream socket has read every byte that was sent to it.
+pub fn peer_has_read_all(socket: impl AsFd) -> bool {
     // The ioctl counts the kernel memory of the unread buffers, so even one unread byte counts as hundreds. Both 0 and
     // 1 mean that all was read: when the kernel frees the last buffer, it leaves 1 in the count until it has woken the
     // writer.
-    answer == 0 && memory <= 1
+    send_queue_memory(socket).is_ok_and(|memory| memory <= 1)
 }
 
 #[cfg(test)]

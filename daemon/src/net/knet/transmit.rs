@@ -122,6 +122,11 @@ impl Transmitter {
         }
     }
 
+    /// The bytes of all links that have not left this host yet.
+    pub fn unsent_bytes(&mut self) -> usize {
+        self.egress.senders.values_mut().map(Sender::unsent_bytes).sum()
+    }
+
     /// Sends datagrams that waited for space in a socket buffer.
     pub fn resume(&mut self, counters: &mut Counters) {
         for sender in self.egress.senders.values_mut() {

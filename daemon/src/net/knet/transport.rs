@@ -334,6 +334,10 @@ impl Transport for Knet {
         self.drain_engine(now);
     }
 
+    fn unsent_bytes(&mut self) -> usize {
+        self.transmitter.unsent_bytes()
+    }
+
     fn receive(&mut self, frames: &mut Vec<Run>) -> bool {
         let start = frames.len();
         let mut more = self.read(frames);

@@ -543,6 +543,10 @@ impl Transport for Udp {
         outbox.clear();
     }
 
+    fn unsent_bytes(&mut self) -> usize {
+        self.ports.as_mut().map_or(0, |ports| ports.unsent_bytes(&self.members))
+    }
+
     fn poll_event(&mut self) -> Option<Event> {
         self.reports.pop().or_else(|| self.changed_links().map(Event::Links))
     }

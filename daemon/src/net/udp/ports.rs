@@ -138,6 +138,17 @@ impl Ports {
         many.into_iter().flatten().chain(one)
     }
 
+    /// The bytes that have not left this host yet. With udpu, only those for `members` count, because frames for a
+    /// host that is down stay in its socket for seconds.
+    pub fn unsent_bytes(&mut self, members: &[NodeId]) -> usize {
+        match self {
+            Ports::Udpu { to, .. } => {
+                members.iter().map(|member| to.get_mut(member).map_or(0, Sender::unsent_bytes)).sum()
+            }
+            Ports::Udp { send, .. } => send.unsent_bytes(),
+        }
+    }
+
     /// Closes the sending sockets of the nodes for which `wanted` is false.
     pub fn retain(&mut self, wanted: impl Fn(NodeId) -> bool) {
         if let Ports::Udpu { to, .. } = self {

@@ -1,4 +1,4 @@
-//! Traffic shaping: a bandwidth and a finite queue for one direction of a node's link.
+//! Traffic shaping: a bandwidth and a finite queue, or a queue for each flow, for one direction of a node's link.
 
 use serde_json::Value;
 
@@ -8,6 +8,12 @@ use crate::process::Program;
 pub const DEEP_QUEUE: u32 = 20_000;
 /// The queue size in kB of a small switch. It has space for one window of frames at corosync's default `window_size`.
 pub const SHALLOW_QUEUE: u32 = 128;
+
+/// The HTB class of the packets that no filter matches.
+const DEFAULT_CLASS: u32 = 2;
+/// The priorities of HTB classes.
+const HIGH_PRIORITY: u32 = 0;
+const LOW_PRIORITY: u32 = 1;
 
 /// One direction of a link: see [`super::Lab::uplink`] and [`super::Lab::switch_port`].
 pub struct Link {
@@ -42,6 +48,44 @@ impl Link {
         );
     }
 
+    /// Limits the bandwidth, and shares it equally among the flows. The queue is fq_codel if the kernel has it. The
+    /// substitute has a class for each of the IPv4 `destinations`, and one for all other packets, such as multicasts.
+    pub fn shape_fairly(&self, mbit_per_second: u32, destinations: &[String]) {
+        self.add_classes(mbit_per_second);
+        let fq_codel = self.tc("qdisc replace", &format!("parent 1:{DEFAULT_CLASS} handle 2: fq_codel")).run();
+        if fq_codel.code() == Some(0) {
+            return;
+        }
+        for (class, destination) in (DEFAULT_CLASS + 1..).zip(destinations) {
+            self.add_class(class, mbit_per_second, LOW_PRIORITY);
+            self.classify(destination, class);
+        }
+    }
+
+    /// Limits the bandwidth, and sends the packets for one IPv4 `destination` before all others.
+    pub fn shape_with_priority(&self, mbit_per_second: u32, destination: &str) {
+        self.add_classes(mbit_per_second);
+        self.add_class(DEFAULT_CLASS + 1, mbit_per_second, HIGH_PRIORITY);
+        self.classify(destination, DEFAULT_CLASS + 1);
+    }
+
+    /// Adds an HTB whose class 1 has the bandwidth, with the default class below it.
+    fn add_classes(&self, mbit_per_second: u32) {
+        self.run("qdisc add", &format!("root handle 1: htb default {DEFAULT_CLASS}"));
+        self.run("class add", &format!("parent 1: classid 1:1 htb rate {mbit_per_second}mbit quantum 1514"));
+        self.add_class(DEFAULT_CLASS, mbit_per_second, LOW_PRIORITY);
+    }
+
+    /// Adds a class that has almost no bandwidth of its own, and so takes turns with the others in borrowing it.
+    fn add_class(&self, class: u32, mbit_per_second: u32, priority: u32) {
+        let rates = format!("rate 8kbit ceil {mbit_per_second}mbit quantum 1514");
+        self.run("class add", &format!("parent 1:1 classid 1:{class} htb {rates} prio {priority}"));
+    }
+
+    fn classify(&self, destination: &str, class: u32) {
+        self.run("filter add", &format!("parent 1: protocol ip u32 match ip dst {destination}/32 flowid 1:{class}"));
+    }
+
     /// Ends shaping. Queued packets are lost.
     pub fn unshape(&self) {
         self.run("qdisc delete", "root");
@@ -56,7 +100,11 @@ impl Link {
     }
 
     fn run(&self, command: &str, options: &str) -> String {
+        self.tc(command, options).run().expect_success().stdout.clone()
+    }
+
+    fn tc(&self, command: &str, options: &str) -> Program {
         let line = format!("{command} dev {} {options}", self.device);
-        self.tc.clone().args(line.split(' ')).run().expect_success().stdout.clone()
+        self.tc.clone().args(line.split(' '))
     }
 }
