@@ -83,11 +83,10 @@ fn several_senders_send_each_frame_once() {
 fn status_does_not_blame_the_network() {
     let Some(mut cluster) = cluster([Evensong; 3], Config::default().transport("udp")) else { return };
     cluster.lab.uplink(1).shape_fairly(10, &destinations());
-    // The diagnosis counts retransmit requests over 3 s, and these messages take 4 s.
-    cluster.group.talk(&[0], 10, SIZE);
-    cluster.group.wait_for_messages(&[0, 1, 2], 40);
-    for node in cluster.lab.nodes() {
-        let status = node.program(stage::usr().join("bin/evensong")).args(["status", "--json"]).run();
+    // The diagnosis counts retransmit requests over 3 s, and each burst takes 1 s.
+    for _ in 0..5 {
+        cluster.burst(&[1], 60, SIZE);
+        let status = cluster.lab.node(2).program(stage::usr().join("bin/evensong")).args(["status", "--json"]).run();
         let shown: serde_json::Value = serde_json::from_str(&status.stdout).expect("JSON");
         let problems = shown["problems"].as_array().expect("a list");
         assert!(problems.iter().all(|problem| problem["kind"] != "retransmits"), "{problems:#?}");
