@@ -4,7 +4,8 @@
 //! shared between transports: sockets with GSO and GRO (`port`), send queues (`sender`), receive buffers (`buffers`),
 //! the resolver (`names`), the interface watch (`interface`) and protocol detection (`foreign`). `offload` sits above a
 //! transport and decides which frames the transport may batch, and `token_gate` makes a token wait for the frames that
-//! it has overtaken. `crypto` and `compress` are knet's algorithms. They lie below the settings (`plan`), which name them.
+//! it has overtaken. `crypto` and `compress` are knet's algorithms. They lie below the settings (`plan`), which name
+//! them.
 //!
 //! Frames are passed around in runs: a `Run` is a buffer of consecutive frames of one size, as GSO and GRO use it.
 

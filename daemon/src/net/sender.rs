@@ -118,8 +118,8 @@ impl Sender {
         if self.is_drained {
             return 0;
         }
-        // Only a sandbox that forbids the call makes it fail. The token then does not wait for the kernel's queue, which
-        // costs no more than retransmissions.
+        // Only a sandbox that forbids the call makes it fail. The token then does not wait for the kernel's queue,
+        // which costs no more than retransmissions.
         let in_kernel = send_queue_memory(&self.port).unwrap_or(0);
         let unsent = self.bytes + in_kernel;
         self.is_drained = unsent == 0;

@@ -1,9 +1,9 @@
 //! Keeps the token from circling while frames of this node's earlier visits are still queued in this host.
 //!
-//! Totem assumes that the token travels behind the frames. But a fair queue, such as Linux's fq_codel, has one queue for
-//! each flow, and the token shares its flow with at most one copy of the frames. It then overtakes the others, and comes
-//! back again and again while they wait. The members take them for lost, and their retransmission lengthens the queue.
-//! Congestion control measures the token's delay, so it does not notice any of that.
+//! Totem assumes that the token travels behind the frames. But a fair queue, such as Linux's fq_codel, has one queue
+//! for each flow, and the token shares its flow with at most one copy of the frames. It then overtakes the others, and
+//! comes back again and again while they wait. The members take them for lost, and their retransmission lengthens the
+//! queue. Congestion control measures the token's delay, so it does not notice any of that.
 //!
 //! The gate therefore makes a returning token wait until the sockets are empty. The token may overtake a frame once,
 //! which ordering allows for, and a rotation again lasts as long as its frames need. To the node, the token is merely
