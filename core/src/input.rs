@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use evensong_proto::ids::ClientId;
-use evensong_proto::{coded, Service, Value};
+use evensong_proto::{coded, Service, Status, Value};
 
 use crate::config::NodeConfig;
 use crate::debug::Topics;
@@ -92,8 +92,8 @@ pub enum Input {
     LogsReopened {
         /// The ticket of that output.
         ticket: u64,
-        /// Whether all log files could be opened.
-        done: bool,
+        /// The result for the client, which is an error if a log file could not be opened.
+        status: Status,
     },
     /// The node is about to stop, and services may send their last messages while the ring still exists. `Stop` follows
     /// when `Node::is_leave_delivered` is true, or after a timeout.

@@ -154,8 +154,8 @@ impl Node {
             Input::Dumped { ticket, path } => {
                 control.call(shared, |registry, context| registry.cmap_mut().dumped(ticket, path, context));
             }
-            Input::LogsReopened { ticket, done } => {
-                control.call_each(shared, |service, context| service.logs_reopened(ticket, done, context));
+            Input::LogsReopened { ticket, status } => {
+                control.call_each(shared, |service, context| service.logs_reopened(ticket, status, context));
             }
             Input::Leave => control.call_each(shared, |service, context| service.leave(context)),
         }

@@ -43,7 +43,7 @@ pub fn main(version: &str) -> ExitCode {
         args::Command::Run(args) => match start::run(&args, version) {
             Ok(status) => ExitCode::from(status),
             Err(error) => {
-                log::syslog_startup_error(&start::ident(), &error.to_string());
+                start::log_error(&args, &error);
                 log::write_stderr_with_timeout(format!("{error}\n"));
                 ExitCode::from(error.exit_code())
             }

@@ -68,7 +68,8 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     config.node.seed =
         getrandom::u64().map_err(|error| system("get a random seed")(std::io::Error::other(error.to_string())))?;
     // Authorized clients must be able to reach the socket, even if the daemon was started with umask 077.
-    umask(Mode::from_bits_truncate(0o022));
+    let inherited_umask = umask(Mode::from_bits_truncate(0o022));
+    log::keep_umask(inherited_umask);
     let run_dir = Arc::new(RunDir::claim(config::run_dir(), config.socket_mode)?);
     let dir = run_dir.path();
     // Signals are blocked here, so that the log thread and all later threads inherit the mask.
@@ -112,6 +113,12 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
         status => log::error!(Subsystem::Main, "Corosync Cluster Engine exiting with status {status}"),
     }
     result
+}
+
+/// Logs the error of [`run`], unless the logger has got it.
+pub fn log_error(args: &Args, error: &Error) {
+    let source = Source::locate(args.config.as_deref());
+    log::report_startup_error(&ident(), &error.to_string(), move || config::log_settings(&source, &ident()));
 }
 
 /// Claims the pid file given with `-l` or else, in the default run directory, corosync's pid file. An unprivileged

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use evensong_core::containment::contain_panic;
+use evensong_proto::Status;
 
 use crate::config::{self, DaemonConfig, Keys, Problem, Severity, Source};
 use crate::failures::{self, Operation};
@@ -40,8 +41,8 @@ pub enum Task {
 pub enum TaskResult {
     /// The new configuration, or its first error. All errors have been logged.
     Read(Result<Box<DaemonConfig>, String>),
-    /// The ticket, and whether the files were reopened.
-    LogsReopened(u64, bool),
+    /// The ticket, and the result for the client.
+    LogsReopened(u64, Status),
     /// The ticket and the path of the file that was written. The path is `None` if the task failed; the failure has
     /// been logged.
     Dumped(u64, Option<PathBuf>),
@@ -77,7 +78,7 @@ impl Tasks {
             log::error!(Subsystem::Main, "Cannot start a thread for a background task: {error}");
             let failed = match task {
                 Task::Read(..) => TaskResult::Read(Err(format!("cannot start a thread: {error}"))),
-                Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, false),
+                Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, Status::Library),
                 Task::Dump(ticket, _) => TaskResult::Dumped(ticket, None),
                 Task::RestoreRunDir { .. } => TaskResult::RunDirRestored(Err(error)),
             };

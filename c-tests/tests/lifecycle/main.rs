@@ -16,6 +16,7 @@ mod exclusion;
 mod failures;
 mod fencing;
 mod limits;
+mod log_file;
 mod mistakes;
 mod resources;
 mod start;

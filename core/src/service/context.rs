@@ -302,8 +302,8 @@ pub trait ControlService: Any + Debug + Send {
     /// The daemon completed [`Output::Reload`]. `reload` is `None` if the new configuration was rejected.
     fn reloaded(&mut self, _reload: Option<&Reload>, _context: &mut Context<'_>) {}
 
-    /// The daemon completed [`Output::ReopenLogs`]. `done` is false if it failed.
-    fn logs_reopened(&mut self, _ticket: u64, _done: bool, _context: &mut Context<'_>) {}
+    /// The daemon completed [`Output::ReopenLogs`] with this result.
+    fn logs_reopened(&mut self, _ticket: u64, _status: Status, _context: &mut Context<'_>) {}
 
     /// The transport has reached a phase of a key rotation.
     fn on_crypto(&mut self, _phase: CryptoPhase, _context: &mut Context<'_>) {}

@@ -246,8 +246,8 @@ impl<S: ControlService> ControlService for Optional<S> {
         self.call(|service| service.reloaded(reload, context));
     }
 
-    fn logs_reopened(&mut self, ticket: u64, done: bool, context: &mut Context<'_>) {
-        self.call(|service| service.logs_reopened(ticket, done, context));
+    fn logs_reopened(&mut self, ticket: u64, status: Status, context: &mut Context<'_>) {
+        self.call(|service| service.logs_reopened(ticket, status, context));
     }
 
     fn on_crypto(&mut self, phase: CryptoPhase, context: &mut Context<'_>) {

@@ -8,6 +8,7 @@ use evensong_proto::ids::NodeId;
 
 use super::checks;
 use super::host::Host;
+use super::keys::tree::Section;
 use super::keys::{parse, validate};
 use super::problem::{self, Place, Problem, Problems, Rejected, Severity};
 use super::settings::map::{self, Keys};
@@ -95,12 +96,27 @@ pub fn reload(source: Source, before: &Keys) -> Outcome {
 /// The state directory that a source selects, even if the file has errors. For a file that cannot be read, as by an
 /// unprivileged user, it is the default directory.
 pub fn state_dir(source: &Source) -> PathBuf {
-    let (Source::File(path), mut ignored) = (source, Problems::default()) else {
-        return SystemConfig::default().state_dir;
-    };
-    let (file, text) = (Arc::from(path.as_path()), source::read(path).unwrap_or_default());
-    let text = encoding::normalize(&text, &Place { file: Arc::clone(&file), line: 0 }, &mut ignored);
-    system::system(&parse::parse(text.as_deref().map_or(&[], |text| text), &file, &mut ignored).root).state_dir
+    let Source::File(path) = source else { return SystemConfig::default().state_dir };
+    system::system(&parse_despite_errors(path)).state_dir
+}
+
+/// The logging settings of a source, even if the file has errors. A pipe cannot be read again, and gives the defaults.
+pub fn log_settings(source: &Source, ident: &str) -> LogConfig {
+    match source {
+        Source::File(path) if path.is_file() => {
+            settings::logging::build(&parse_despite_errors(path), ident, &mut Problems::default())
+        }
+        _ => LogConfig::default(),
+    }
+}
+
+/// The keys of a file, as far as it can be read and parsed.
+fn parse_despite_errors(path: &Path) -> Section {
+    let mut ignored = Problems::default();
+    let file: Arc<Path> = Arc::from(path);
+    let bytes = source::read(path).unwrap_or_default();
+    let text = encoding::normalize(&bytes, &Place { file: Arc::clone(&file), line: 0 }, &mut ignored);
+    parse::parse(text.as_deref().map_or(&[], |text| text), &file, &mut ignored).root
 }
 
 fn load_for(source: Source, ident: &str, host: &Host, before: Option<&Keys>) -> Outcome {

@@ -23,7 +23,7 @@ pub mod upgrade;
 pub use host::{Host, DEFAULT_KEY_FILE};
 pub use instance::{is_in_sandbox, run_dir};
 pub use links::standalone_links;
-pub use load::{load, reload, state_dir, verify, DaemonConfig};
+pub use load::{load, log_settings, reload, state_dir, verify, DaemonConfig};
 #[cfg(test)]
 pub use problem::Problems;
 pub use problem::{Concern, Problem, Rejected, Severity};

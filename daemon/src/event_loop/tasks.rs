@@ -168,7 +168,7 @@ impl<S: Environment> EventLoop<S> {
                 TaskResult::RunDirRestored(result) => {
                     self.run_dir.on_restored(result, &mut self.acceptor, &self.epoll, &mut self.env)
                 }
-                TaskResult::LogsReopened(ticket, done) => self.input(Input::LogsReopened { ticket, done }),
+                TaskResult::LogsReopened(ticket, status) => self.input(Input::LogsReopened { ticket, status }),
             }
         }
         self.ipc.clients.flush();

@@ -11,6 +11,7 @@
 
 pub mod debug;
 mod failure;
+mod file;
 pub mod flight;
 mod format;
 mod level;
@@ -28,7 +29,9 @@ use std::time::{Duration, Instant, SystemTime};
 
 use debug::{RateLimits, Verdict, SUMMARY_DELAY};
 use evensong_core::debug::Topic;
+use evensong_proto::Status;
 pub use failure::{ok_or_report, report_failure};
+pub use file::keep_umask;
 use format::{Format, Record};
 pub use level::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
 use quota::Quotas;
@@ -61,11 +64,12 @@ const FLUSH_MAX: Duration = Duration::from_secs(2);
 static LEVELS: [AtomicU8; Subsystem::ALL.len()] =
     [const { AtomicU8::new(Level::Info as u8 + 1) }; Subsystem::ALL.len()];
 static QUEUE: OnceLock<Queue> = OnceLock::new();
+static EXIT_DEADLINE: OnceLock<Instant> = OnceLock::new();
 
 enum Message {
     Record(Record),
-    /// Reopen the log files, and reply whether all are open.
-    Reopen(SyncSender<bool>),
+    /// Reopen the log files, and reply with the result.
+    Reopen(SyncSender<Status>),
     /// Carry out the requests in `PendingConfig`.
     Configure,
     /// Debug lines have been suppressed, so their count becomes due.
@@ -182,9 +186,13 @@ pub struct Logger {
 
 impl Drop for Logger {
     fn drop(&mut self) {
+        let mut timeout = self.flush_max;
+        if let Some(deadline) = EXIT_DEADLINE.get() {
+            timeout = timeout.min(deadline.saturating_duration_since(Instant::now()));
+        }
         // A blocked target must not prevent the daemon from exiting, so the thread is joined only if the flush
         // succeeded.
-        if self.queue.flush(self.flush_max) && self.queue.put_by(Message::Stop, Instant::now() + self.flush_max) {
+        if self.queue.flush(timeout) && self.queue.put_by(Message::Stop, Instant::now() + timeout) {
             if let Some(thread) = self.thread.take() {
                 // A panic there has been reported by the panic hook.
                 let _ = thread.join();
@@ -363,17 +371,31 @@ pub fn log_from(level: Level, subsystem: Subsystem, text: String, source: (&'sta
     }
 }
 
-/// Writes a startup error to syslog, because the distributions' systemd units discard standard error. Does nothing if
-/// the logger has started, since the error has then been logged already.
-pub fn syslog_startup_error(ident: &str, text: &str) {
+/// Writes a startup error to syslog, because the distributions' systemd units discard standard error, and to the log
+/// file that `configured` names. Does nothing if the logger has started, since the error has then been logged already.
+pub fn report_startup_error(ident: &str, text: &str, configured: impl FnOnce() -> LogConfig + Send + 'static) {
     if QUEUE.get().is_some() {
         return;
     }
+    let error = |line: &str| record(Level::Error, Subsystem::Main, line.to_owned(), (module_path!(), file!(), line!()));
+    let records = Vec::from_iter(text.lines().map(error));
+
     let format = Format::new(&LogConfig { ident: ident.to_owned(), ..LogConfig::default() });
     let mut syslog = Syslog::default();
-    for line in text.lines() {
-        let record = record(Level::Error, Subsystem::Main, line.to_owned(), (module_path!(), file!(), line!()));
-        syslog.send(&format.for_syslog(&record, level::FACILITY_DAEMON), |_| String::new());
+    for record in &records {
+        syslog.send(&format.for_syslog(record, level::FACILITY_DAEMON), |_| String::new());
+    }
+    stderr::with_timeout(move || write_to_file_only(configured(), &records));
+}
+
+/// Writes records of the subsystem `MAIN` to its log file, if it has one.
+fn write_to_file_only(mut config: LogConfig, records: &[Record]) {
+    config.general = Target { to_stderr: false, to_syslog: false, ..config.target(Subsystem::Main).clone() };
+    config.subsystems.clear();
+    // A file that cannot be opened is not worth a second error: the first one goes to standard error and syslog too.
+    let (mut targets, _errors) = Targets::open(config);
+    for record in records {
+        targets.write(record);
     }
 }
 
@@ -384,14 +406,20 @@ pub fn reopen() {
     }
 }
 
-/// Reopens the log files, and returns whether all were opened within `timeout`.
-pub fn reopen_and_wait(timeout: Duration) -> bool {
+/// Reopens the log files, and returns the result for the client that has asked. It is `CS_ERR_LIBRARY` after `timeout`.
+pub fn reopen_and_wait(timeout: Duration) -> Status {
     let deadline = Instant::now() + timeout;
     let (sender, receiver) = mpsc::sync_channel(1);
-    let left = || deadline.saturating_duration_since(Instant::now());
-    QUEUE.get().is_some_and(|queue| {
-        queue.put_by(Message::Reopen(sender), deadline) && receiver.recv_timeout(left()).unwrap_or(false)
-    })
+    let Some(queue) = QUEUE.get() else { return Status::Library };
+    if !queue.put_by(Message::Reopen(sender), deadline) {
+        return Status::Library;
+    }
+    receiver.recv_timeout(deadline.saturating_duration_since(Instant::now())).unwrap_or(Status::Library)
+}
+
+/// Makes the exiting daemon give up on a blocked target at `deadline`, even if it has not waited for `FLUSH_MAX` yet.
+pub fn set_exit_deadline(deadline: Instant) {
+    EXIT_DEADLINE.get_or_init(|| deadline);
 }
 
 /// Waits until everything logged so far is written. Returns `false` after `timeout`.

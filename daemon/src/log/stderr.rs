@@ -11,9 +11,14 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Writes to standard error with a timeout. The parent process may not be reading it, and a daemon that cannot start
 /// must still exit so that the parent sees the failure.
 pub fn write_stderr_with_timeout(text: String) {
+    with_timeout(move || write_stderr(&text));
+}
+
+/// Runs `write` on another thread, and waits for it for at most `WRITE_TIMEOUT`.
+pub(super) fn with_timeout(write: impl FnOnce() + Send + 'static) {
     let (done, wait) = std::sync::mpsc::channel();
     let write = move || {
-        write_stderr(&text);
+        write();
         // The receiver is gone if the write timed out.
         let _timed_out = done.send(());
     };

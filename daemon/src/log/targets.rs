@@ -2,14 +2,14 @@
 //! delays nothing but other log messages.
 
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use nix::fcntl::{fcntl, FcntlArg, OFlag};
+use evensong_proto::Status;
 
 use super::failure::report_failure;
+use super::file;
 use super::format::{Format, Record};
 use super::level::{Level, LogConfig, Subsystem};
 use super::syslog::Syslog;
@@ -29,26 +29,6 @@ struct LogFile {
     error: Option<String>,
 }
 
-/// Opens a log file without blocking. A FIFO without a reader is opened for reading too and stays non-blocking, so it
-/// buffers what fits and drops the rest.
-fn open(path: &Path) -> io::Result<File> {
-    failures::watch(Operation::Log, path.display(), || open_for_appending(path))
-}
-
-fn open_for_appending(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    options.append(true).create(true).mode(0o640).custom_flags(libc::O_NONBLOCK);
-    match options.open(path) {
-        Err(error) if error.raw_os_error() == Some(libc::ENXIO) => options.read(true).open(path),
-        file => {
-            let file = file?;
-            // This clears `O_NONBLOCK`, which was needed only for opening.
-            fcntl(&file, FcntlArg::F_SETFL(OFlag::O_APPEND))?;
-            Ok(file)
-        }
-    }
-}
-
 impl Targets {
     /// Opens the targets. Files that cannot be opened are skipped, and an error message is returned for each.
     pub fn open(config: LogConfig) -> (Targets, Vec<String>) {
@@ -59,7 +39,7 @@ impl Targets {
             if files.contains_key(path) {
                 continue;
             }
-            let file = open(path).inspect_err(|error| {
+            let file = file::open(path, None).inspect_err(|error| {
                 errors.push(format!("cannot write to log file {}: {error}; continuing without it", path.display()));
             });
             files
@@ -89,21 +69,23 @@ impl Targets {
         errors
     }
 
-    /// Reopens the files after a log rotation, and returns whether all could be opened. If one cannot, its previous
-    /// descriptor stays in use.
-    pub fn reopen(&mut self) -> bool {
-        let mut all = true;
-        for (path, file) in &mut self.files {
-            match open(path) {
-                Ok(opened) => *file = LogFile { file: Some(opened), error: None },
+    /// Reopens the files after a log rotation. If one cannot be opened, its previous descriptor stays in use, and the
+    /// result is the code for the first such error.
+    pub fn reopen(&mut self) -> Status {
+        let mut status = Status::Ok;
+        for (path, log_file) in &mut self.files {
+            match file::open(path, log_file.file.as_ref()) {
+                Ok(opened) => *log_file = LogFile { file: Some(opened), error: None },
                 Err(error) => {
                     report_failure(Operation::Log, format!("reopening {}: {error}", path.display()));
-                    all = false;
+                    if status == Status::Ok {
+                        status = file::status_of(&error);
+                    }
                 }
             }
         }
         self.list_failure();
-        all
+        status
     }
 
     /// Writes a message to each target whose level includes it.

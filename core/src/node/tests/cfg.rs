@@ -217,7 +217,7 @@ fn reloads_run_one_after_another() {
 fn log_files_are_reopened() {
     let mut bench = Bench::new(1);
     assert_eq!(bench.ask(0, Request::ReopenLogs), [Seen::Reopen(1)]);
-    assert_eq!(bench.feed(Input::LogsReopened { ticket: 7, done: true }), []);
-    let seen = bench.feed(Input::LogsReopened { ticket: 1, done: false });
-    assert_eq!(seen, [Seen::Reply(0, Status::Library as u32)]);
+    assert_eq!(bench.feed(Input::LogsReopened { ticket: 7, status: Status::Ok }), []);
+    let seen = bench.feed(Input::LogsReopened { ticket: 1, status: Status::NotExist });
+    assert_eq!(seen, [Seen::Reply(0, Status::NotExist as u32)]);
 }

@@ -269,8 +269,8 @@ impl ControlService for Cfg {
         send(&CfgExec::Keys { phase: phase as u32 }, context);
     }
 
-    fn logs_reopened(&mut self, ticket: u64, done: bool, context: &mut Context<'_>) {
-        self.reply_to_ticket(ticket, if done { Status::Ok } else { Status::Library }, context);
+    fn logs_reopened(&mut self, ticket: u64, status: Status, context: &mut Context<'_>) {
+        self.reply_to_ticket(ticket, status, context);
     }
 
     fn connect(&mut self, client: ClientId, _: &mut Context<'_>) {
