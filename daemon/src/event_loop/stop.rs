@@ -13,9 +13,17 @@ use evensong_core::output::LogLevel;
 use super::{Environment, EventLoop};
 use crate::effects::Stop;
 use crate::history::{event, Record};
+use crate::log;
 
-/// The longest drain. It is well below the time after which service managers kill a daemon that does not stop.
-const DRAIN_MAX: Duration = Duration::from_secs(10);
+// Docker kills a process 10 s after SIGTERM, so the whole stop must end within 9 s. These limits count from its start.
+
+/// The end of the drain.
+const DRAIN_END: Duration = Duration::from_secs(6);
+/// The end of the wait for the leave messages. The history and the state directory may then take 0.5 s each.
+const LEAVE_END: Duration = Duration::from_millis(7500);
+/// The end of the wait for the log, which is the last step before the exit.
+const LOG_END: Duration = Duration::from_millis(8700);
+
 /// How long a shutdown waits for the services' leave messages to be delivered. The wait needs a limit because the ring
 /// may be broken.
 const LEAVE_MAX: Duration = Duration::from_secs(2);
@@ -26,7 +34,8 @@ impl<S: Environment> EventLoop<S> {
         self.request_stop(Stop { status: 0, drains: true }, format!("Stopping on {name}"));
     }
 
-    /// Requests a shutdown. A kill overrides a clean stop, but not the other way round.
+    /// Requests a shutdown. A kill overrides a clean stop, but not the other way round. A second signal does not
+    /// shorten the drain, because systemd sends one.
     pub(super) fn request_stop(&mut self, stop: Stop, text: String) {
         if self.stop.is_none() {
             self.outputs.health.history().add(Record::new(event::STOP, text));
@@ -43,9 +52,11 @@ impl<S: Environment> EventLoop<S> {
 
     /// Carries out the requested shutdown, and returns the exit status.
     pub(super) fn finish(&mut self) -> io::Result<u8> {
-        self.drain()?;
+        let began = Instant::now();
+        log::set_exit_deadline(began + LOG_END);
+        self.drain(began + DRAIN_END)?;
         let status = self.stop.map_or(0, |stop| stop.status);
-        self.leave_services()?;
+        self.leave_services(began + LEAVE_END)?;
         self.log_undelivered();
         // This input also sends the frames that announce that this node leaves the ring.
         self.input(Input::Stop);
@@ -59,23 +70,22 @@ impl<S: Environment> EventLoop<S> {
         Ok(status)
     }
 
-    /// Runs the loop until the services' leave messages are delivered, for at most [`LEAVE_MAX`].
-    fn leave_services(&mut self) -> io::Result<()> {
+    /// Runs the loop until the services' leave messages are delivered, for at most [`LEAVE_MAX`] and not beyond `end`.
+    fn leave_services(&mut self, end: Instant) -> io::Result<()> {
         // Pacemaker's cts-lab waits for this line.
         self.env.log(LogLevel::Notice, "SERV", "Unloading all Corosync service engines.");
         self.input(Input::Leave);
-        let until = Instant::now() + LEAVE_MAX;
+        let until = end.min(Instant::now() + LEAVE_MAX);
         while !self.node.is_leave_delivered() && Instant::now() < until {
             self.step()?;
         }
         Ok(())
     }
 
-    /// Runs the loop until the other nodes have all accepted messages. It gives up after [`DRAIN_MAX`], when the ring
+    /// Runs the loop until the other nodes have all accepted messages. It gives up at `until`, when the ring
     /// has made no progress for the token timeout, or when another node kills this one.
-    fn drain(&mut self) -> io::Result<()> {
+    fn drain(&mut self, until: Instant) -> io::Result<()> {
         self.ipc.stop_accepting();
-        let until = Instant::now() + DRAIN_MAX;
         while self.ipc.has_messages() || !self.node.is_flushed() {
             let is_stalled = self.node.since_progress() >= self.node.config().totem.token;
             if is_stalled || Instant::now() >= until || self.is_killed() {
