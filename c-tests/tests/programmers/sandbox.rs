@@ -33,7 +33,14 @@ impl Host {
     }
 
     fn sandbox(&self, line: &str) -> Program {
+        // The tests themselves may run under `nohup`, or in the background of a script.
+        self.sandbox_with_signals("--default-signal=HUP,INT,TERM", line)
+    }
+
+    /// `signals` is an option of env(1).
+    fn sandbox_with_signals(&self, signals: &str, line: &str) -> Program {
         let program = Program::new(self.0.path().join("bin/evensong")).arg("sandbox").args(line.split_whitespace());
+        let program = program.under(&["env", signals]);
         let user = ["setpriv", "--reuid=4001", "--regid=4001", "--clear-groups", "--pdeathsig=KILL"];
         let program = program.under(if nix::unistd::geteuid().is_root() { &user } else { &[] });
         program.env("TMPDIR", self.0.path().join("tmp")).env_remove("EVENSONG_SANDBOX").timeout(2 * TIMEOUT)
@@ -233,6 +240,23 @@ fn a_command_that_survives_ctrl_c_keeps_a_working_sandbox() {
         sandbox.expect_line("Node 1 is in the ring");
     }
     sandbox.finish().expect_success();
+}
+
+#[test]
+fn a_signal_that_the_caller_ignores_stays_ignored_in_the_sandbox_and_its_command() {
+    let host = Host::new();
+    for signal in [Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM] {
+        let sandbox = host.sandbox_with_signals(&format!("--ignore-signal={signal}"), "--nodes 1 -- sh -c");
+        let mut sandbox = sandbox.arg("echo started; read -r _; evensong sandbox run 1 true && exit 7").spawn();
+        sandbox.expect_line("started");
+        killpg(Pid::from_raw(sandbox.pid() as i32), signal).expect("the group exists");
+        sandbox.say("go");
+        assert_eq!(sandbox.finish().code(), Some(7), "{signal}");
+    }
+    let mut sandbox = host.script("echo started; sleep 60");
+    assert!(sandbox.signal(Signal::SIGHUP));
+    assert_eq!(sandbox.wait_within(TIMEOUT).and_then(|status| status.code()), Some(129));
+    host.expect_nothing_left();
 }
 
 #[test]

@@ -1,8 +1,11 @@
 //! The signals that the sandbox's process handles.
 
+use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::Arc;
 
+use nix::errno::Errno;
+use nix::libc;
 use nix::sys::signal::Signal;
 use signal_hook::flag;
 
@@ -20,13 +23,24 @@ pub struct Signals {
 impl Signals {
     pub fn watch() -> Result<Signals, String> {
         let signals = Signals::default();
-        let stops_on = |signal: Signal| flag::register_usize(signal as i32, Arc::clone(&signals.stop), signal as usize);
-        stops_on(Signal::SIGTERM)
-            .and_then(|_| stops_on(Signal::SIGHUP))
-            .and_then(|_| flag::register(Signal::SIGINT as i32, Arc::clone(&signals.interrupt)))
-            .and_then(|_| flag::register(Signal::SIGCHLD as i32, Arc::clone(&signals.child_exit)))
-            .map_err(|error| format!("Cannot handle signals: {error}"))?;
+        signals.register().map_err(|error| format!("Cannot handle signals: {error}"))?;
         Ok(signals)
+    }
+
+    /// A signal that the caller has set to be ignored, as `nohup` does, gets no handler. It therefore stays ignored, in
+    /// the command too.
+    fn register(&self) -> io::Result<()> {
+        for signal in [Signal::SIGTERM, Signal::SIGHUP] {
+            if !is_ignored(signal)? {
+                flag::register_usize(signal as i32, Arc::clone(&self.stop), signal as usize)?;
+            }
+        }
+        if !is_ignored(Signal::SIGINT)? {
+            flag::register(Signal::SIGINT as i32, Arc::clone(&self.interrupt))?;
+        }
+        // An ignored SIGCHLD cannot stay, because the kernel would then discard the command's exit status.
+        flag::register(Signal::SIGCHLD as i32, Arc::clone(&self.child_exit))?;
+        Ok(())
     }
 
     /// The number of the signal that has asked the sandbox to stop, if any.
@@ -50,4 +64,12 @@ impl Signals {
     pub fn take_child_exit(&self) -> bool {
         self.child_exit.swap(false, Relaxed)
     }
+}
+
+fn is_ignored(signal: Signal) -> io::Result<bool> {
+    // SAFETY: zeroes are a valid `sigaction`.
+    let mut action: libc::sigaction = unsafe { std::mem::zeroed() };
+    // SAFETY: without a new action, the call only writes the current one to `action`.
+    Errno::result(unsafe { libc::sigaction(signal as i32, std::ptr::null(), &raw mut action) })?;
+    Ok(action.sa_sigaction == libc::SIG_IGN)
 }
