@@ -41,6 +41,11 @@ have_multilib() {
 	printf '#include <errno.h>\nint main(void) { return errno; }\n' | cc -m32 -static -x c -o /dev/null - 2>/dev/null
 }
 
+# A missing compiler brings its sanitizers along. Not every architecture has ThreadSanitizer, so only one is probed.
+have_sanitizers() {
+	! have cc || echo 'int main(void) { return 0; }' | cc -fsanitize=address -x c -o /dev/null - 2>/dev/null
+}
+
 have_libclang() {
 	# the patterns must not match libclang-cpp, which is a different library
 	for directory in "${LIBCLANG_PATH:-/nonexistent}" /usr/lib/llvm-*/lib /usr/lib/* /usr/lib /usr/lib64; do
@@ -102,7 +107,8 @@ tests)
 	want iproute2 'ip and tc, for multi-node tests' have_admin ip
 	want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
 	want strace 'fails the system calls of a running daemon' have strace
-	want valgrind 'checks the examples of libevensong_replica' have valgrind
+	want valgrind 'checks the examples, and a client that forks in a callback' have valgrind
+	want "libgcc-$(cc -dumpversion 2>/dev/null)-dev" 'AddressSanitizer and ThreadSanitizer, for the same tests' have_sanitizers
 	want ethtool "sets the offloads of the benchmark's network" have_admin ethtool
 	want cmake 'for the test of the pkg-config files with CMake' have cmake
 	want mold 'for the same test with other linkers' have mold

@@ -43,11 +43,13 @@ int main(void)
 
 	section("the child and then the grandchild continue");
 	SHOW(cpg_zcb_alloc(handle, 8192, &buffer));
+	fill(buffer, size, 7);
 	on_message = hand_over, sent = messages = 0;
 	for (int i = 0; i < 400; i++) {
 		send_next();
 		await(sent);
 	}
+	wrong += !is_message(buffer, size, 7);
 	fill(buffer, size, sent++);
 	SHOW(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, buffer, size));
 	await(sent);

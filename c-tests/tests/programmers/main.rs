@@ -2,6 +2,7 @@
 //! manual's examples.
 
 mod asynchronous;
+mod checkers;
 mod election;
 mod faults;
 mod groups;

@@ -12,6 +12,7 @@
 //! and never uses the slot again.
 
 use std::cell::RefCell;
+use std::mem::ManuallyDrop;
 use std::ptr::NonNull;
 use std::thread::LocalKey;
 
@@ -64,7 +65,8 @@ struct SlotList<T> {
     process: u32,
     last_ticket: u64,
     /// Leaked boxes that only the thread's exit frees, because an abandoned call may still read its slot's ticket.
-    all: Vec<NonNull<Slot<T>>>,
+    /// A forked child never frees them, and keeps the list too, so that leak checkers can still reach them.
+    all: ManuallyDrop<Vec<NonNull<Slot<T>>>>,
 }
 
 impl<T: SlotState> SlotList<T> {
@@ -140,7 +142,7 @@ impl<T: SlotState> Default for DispatchSlots<T> {
 impl<T: SlotState> DispatchSlots<T> {
     /// Creates an empty set of slots.
     pub const fn new() -> DispatchSlots<T> {
-        DispatchSlots(RefCell::new(SlotList { process: 0, last_ticket: 0, all: Vec::new() }))
+        DispatchSlots(RefCell::new(SlotList { process: 0, last_ticket: 0, all: ManuallyDrop::new(Vec::new()) }))
     }
 
     /// Runs `action` on this thread's slots, unless the thread has never dispatched, is exiting, or is in a signal
@@ -170,7 +172,7 @@ impl<T: SlotState> Drop for DispatchSlots<T> {
             return;
         }
         list.unfinished().for_each(|slot| slot.state.abandon());
-        for slot in list.all.drain(..) {
+        for slot in std::mem::take(&mut *list.all) {
             // SAFETY: the slot is a leaked box, and the thread that used it is exiting.
             drop(unsafe { Box::from_raw(slot.as_ptr()) });
         }

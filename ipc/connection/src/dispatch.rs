@@ -207,7 +207,7 @@ impl<'c> Dispatch<'c> {
         *claim = Claim::Inherited { is_record };
         if let Some(snapshot) = snapshot {
             // SAFETY: the caller guarantees that the snapshot is of this fork, and that no other code uses the memory.
-            unsafe { self.connection.channel.memory.privatize(snapshot) };
+            unsafe { self.connection.channel.memory.privatize(snapshot, self.connection.buffers.blocks()) };
         }
     }
 

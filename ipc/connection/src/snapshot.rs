@@ -3,12 +3,17 @@
 //! The parent lets the daemon overwrite that event as soon as its own callback returns. So the event's pages are copied
 //! before the fork, and the child puts the copy at their address. Those pages are then no longer shared, and the
 //! child's connection moves to a second mapping of the shared memory.
+//!
+//! `fork` has no way to report a failure of these steps. They fail only if the kernel refuses memory or `mremap`, and the
+//! event then stays shared, as `docs/programming/DISPATCH.md` warns.
 
 use std::cell::UnsafeCell;
+use std::io;
 use std::mem::ManuallyDrop;
 use std::ops::Deref;
 use std::ptr::NonNull;
 
+use evensong_shm::zero_copy::Block;
 use evensong_shm::Memory;
 
 /// A private copy of some pages of a connection's shared memory.
@@ -82,19 +87,42 @@ impl MovableMemory {
     }
 
     /// Puts a snapshot of this memory in place of its pages. If the kernel refuses a second mapping, they stay shared.
+    /// `buffers` are the program's zero-copy buffers, which must keep their addresses and contents.
     ///
     /// # Safety
     /// The process has only this thread, and `self` is not borrowed through [`Deref`] or [`MovableMemory::first`].
-    pub unsafe fn privatize(&self, snapshot: Snapshot) {
+    pub unsafe fn privatize(&self, snapshot: Snapshot, buffers: impl Iterator<Item = Block>) {
         // SAFETY: this function's contract.
         let (current, earlier) = unsafe { (&mut *self.current.get(), &mut *self.earlier.get()) };
         if current.contains(snapshot.original) {
-            let Ok(second) = current.duplicate() else { return };
-            earlier.push(std::mem::replace(current, second));
+            // SAFETY: the process has only this thread, and each event that it still reads has a snapshot.
+            let Ok(left) = (unsafe { move_away(current, buffers) }) else { return };
+            earlier.push(left);
         }
         // SAFETY: the pages belong to an earlier mapping, through which nothing is exchanged with the daemon.
         unsafe { snapshot.install() };
     }
+}
+
+/// Gives `memory` another address, and returns the mapping that is left at the old one.
+///
+/// # Safety
+/// The process has only this thread, and relies on nothing but `buffers` at the old address.
+unsafe fn move_away(memory: &mut Memory, buffers: impl Iterator<Item = Block>) -> io::Result<Memory> {
+    if let Ok(second) = memory.duplicate() {
+        return Ok(std::mem::replace(memory, second));
+    }
+    // Valgrind cannot duplicate a mapping, but it can move one. The buffers then become copies, which the child no
+    // longer shares with its parent.
+    // SAFETY: this function's contract.
+    let left = unsafe { memory.relocate() }?;
+    for Block { at, len } in buffers {
+        let from = memory.pointer(memory.zero_copy(), at, len);
+        let to = left.pointer(left.zero_copy(), at, len);
+        // SAFETY: `pointer` has checked both ranges, which are in different mappings.
+        unsafe { to.copy_from_nonoverlapping(from, len as usize) };
+    }
+    Ok(left)
 }
 
 impl Deref for MovableMemory {

@@ -169,6 +169,41 @@ impl Memory {
         Ok(Memory { base: base.ok_or_else(io::Error::last_os_error)?, size: self.size, layout: self.layout })
     }
 
+    /// Moves this mapping to another address, and returns private, zeroed memory that has taken its place.
+    ///
+    /// # Safety
+    /// The process has only this thread, and no code relies on the contents at the old address.
+    pub unsafe fn relocate(&mut self) -> io::Result<Memory> {
+        // SAFETY: the kernel chooses the address, so no existing mapping is affected.
+        let mut other = unsafe { self.map_private(std::ptr::null_mut(), 0) }?;
+        let (old, new) = (self.base.as_ptr().cast(), other.base.as_ptr().cast::<libc::c_void>());
+        let flags = libc::MREMAP_MAYMOVE | libc::MREMAP_FIXED;
+        // SAFETY: `self` and `other` own the two ranges, and the caller gives up the old address.
+        if unsafe { libc::mremap(old, self.size, self.size, flags, new) } == libc::MAP_FAILED {
+            return Err(io::Error::last_os_error());
+        }
+        std::mem::swap(&mut self.base, &mut other.base);
+        // `other` now names the old range, which is not mapped.
+        std::mem::forget(other);
+        // SAFETY: the old range has just become free, and no other thread can have taken it.
+        unsafe { self.map_private(old, libc::MAP_FIXED) }
+    }
+
+    /// Maps private, zeroed memory with the size and layout of `self`.
+    ///
+    /// # Safety
+    /// If `flags` has `MAP_FIXED`, the range at `address` is unused.
+    unsafe fn map_private(&self, address: *mut libc::c_void, flags: libc::c_int) -> io::Result<Memory> {
+        let flags = flags | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
+        // SAFETY: this function's contract.
+        let base = unsafe { libc::mmap(address, self.size, libc::PROT_READ | libc::PROT_WRITE, flags, -1, 0) };
+        if base == libc::MAP_FAILED {
+            return Err(io::Error::last_os_error());
+        }
+        let base = NonNull::new(base.cast()).ok_or(io::ErrorKind::OutOfMemory)?;
+        Ok(Memory { base, size: self.size, layout: self.layout })
+    }
+
     /// Whether an address is inside this mapping.
     pub fn contains(&self, address: *const u8) -> bool {
         address.addr().wrapping_sub(self.base.addr().get()) < self.size
@@ -269,7 +304,7 @@ fn file_size(fd: BorrowedFd<'_>) -> io::Result<i64> {
 
 impl Drop for Memory {
     fn drop(&mut self) {
-        // SAFETY: this is the range that `map` or `duplicate` created, and every reference into it borrows `self`.
+        // SAFETY: this is the range that `self` owns, and every reference into it borrows `self`.
         unsafe {
             libc::munmap(self.base.as_ptr().cast(), self.size);
         }

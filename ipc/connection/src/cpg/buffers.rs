@@ -27,6 +27,17 @@ struct Entry {
 #[derive(Default)]
 pub(crate) struct BufferTable([Entry; RESERVABLE_UNITS as usize]);
 
+impl BufferTable {
+    /// The blocks of all allocated buffers.
+    pub fn blocks(&self) -> impl Iterator<Item = Block> + '_ {
+        let block = |(unit, entry): (u32, &Entry)| Block {
+            at: RESERVABLE_AT + unit * LOAN_LARGE,
+            len: entry.len.load(Ordering::Acquire),
+        };
+        (0..).zip(&self.0).map(block).filter(|block| block.len != 0)
+    }
+}
+
 /// The offset of an address in the zero-copy area, and the entry of a buffer that would start there.
 #[inline]
 fn entry(connection: &Connection, start: *const u8) -> Option<(u32, &Entry)> {
