@@ -11,27 +11,23 @@
 #endif
 
 #include <assert.h>
-#include <fcntl.h>
-#include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
 #include <sys/mman.h>
-#include <sys/select.h>
 #include <unistd.h>
+
+#include "../behaviour/waiting.h"
 
 #define LARGE 1000000
 #define SMALL 1000
 /* A stream has 10 MB in small messages, followed by 20 MB in large ones. */
 #define STREAM_SMALL 10000
 #define STREAM (STREAM_SMALL + 20)
-#define TIMEOUT_MS 30000
 #define OK(call) assert(!strcmp(error_name(call), "OK"))
 
 static uint64_t handle;
-static int fd, members_wanted = 1;
+static int members_wanted = 1;
 static _Atomic int received, changes;
 /* What the next callback of each kind does. */
 static void (*_Atomic in_message)(void), (*in_change)(void);
@@ -130,11 +126,6 @@ static void send_stream(void (*on_backpressure)(void))
 		send_message(i < STREAM_SMALL ? SMALL : LARGE, on_backpressure);
 }
 
-static int is_readable(int timeout_ms)
-{
-	return poll(&(struct pollfd){fd, POLLIN, 0}, 1, timeout_ms) == 1;
-}
-
 static void receive_until(int count)
 {
 	while (received < count) {
@@ -225,18 +216,6 @@ static void stuck(void)
 	pthread_join(thread, NULL);
 }
 
-static int epoll;
-
-static void watch(int operation, uint32_t flags)
-{
-	assert(!epoll_ctl(epoll, operation, fd, &(struct epoll_event){.events = EPOLLIN | flags}));
-}
-
-static void wait_in_epoll(void)
-{
-	assert(epoll_wait(epoll, &(struct epoll_event){0}, 1, TIMEOUT_MS) == 1);
-}
-
 /* Each new event wakes an edge-triggered waiter, even one that is always an event behind. */
 static void behind(void)
 {
@@ -268,28 +247,6 @@ static void receive_stream(void (*wait)(void), int flag)
 	pthread_join(thread, NULL);
 }
 
-static void wait_in_select(void)
-{
-	fd_set set;
-
-	FD_ZERO(&set);
-	FD_SET(fd, &set);
-	assert(select(fd + 1, &set, NULL, NULL, &(struct timeval){TIMEOUT_MS / 1000, 0}) == 1);
-}
-
-static void wait_once(void)
-{
-	watch(EPOLL_CTL_MOD, EPOLLONESHOT);
-	wait_in_epoll();
-}
-
-static sigset_t sigio;
-
-static void wait_for_signal(void)
-{
-	assert(sigtimedwait(&sigio, NULL, &(struct timespec){TIMEOUT_MS / 1000, 0}) == SIGIO);
-}
-
 static void with_select(void)
 {
 	receive_stream(wait_in_select, ONE);
@@ -309,9 +266,7 @@ static void with_one_shot(void)
 
 static void with_signals(void)
 {
-	sigaddset(&sigio, SIGIO);
-	assert(!sigprocmask(SIG_BLOCK, &sigio, NULL) && !fcntl(fd, F_SETOWN, getpid()));
-	assert(!fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_ASYNC));
+	request_signals();
 	receive_stream(wait_for_signal, ALL);
 }
 

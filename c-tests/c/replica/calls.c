@@ -23,6 +23,8 @@ static cs_error_t last_outcome;
 static evensong_leader_t last_leader;
 static char version[EVENSONG_REPLICA_VERSION_SIZE], large[EVENSONG_REPLICA_UPDATE_MAX + 1];
 static sem_t entered, released;
+static volatile int unguarded, *volatile nowhere;
+static atomic_int has_raced;
 
 static void read_count(void *context, void *argument)
 {
@@ -95,6 +97,12 @@ static int apply(void *context, const evensong_update_t *update, evensong_buffer
 		reenter(NULL, NULL);
 	if (is(update, "hold"))
 		hold();
+	if (is(update, "crash"))
+		*nowhere = 1;
+	if (is(update, "race")) {
+		unguarded++;
+		atomic_store_explicit(&has_raced, 1, memory_order_relaxed);
+	}
 	if (is(update, "spoil"))
 		FAILS(evensong_buffer_append(result, NULL, 1), CS_ERR_INVALID_PARAM, "NULL");
 	OK(evensong_buffer_append(result, update->data, update->len));
@@ -511,6 +519,16 @@ static void finalizing(void)
 	CHECK(completions == OUTSTANDING_MAX && last_outcome != CS_OK);
 }
 
+static int can_stay_blocked(int number)
+{
+	static const int exceptions[] = { SIGKILL, SIGSTOP, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS };
+
+	for (size_t i = 0; i < sizeof(exceptions) / sizeof(exceptions[0]); i++)
+		if (number == exceptions[i])
+			return 0;
+	return 1;
+}
+
 static void signals(void)
 {
 	int threads = 0;
@@ -518,6 +536,9 @@ static void signals(void)
 	sigset_t own;
 
 	start();
+	/* The C library starts a thread with all signals blocked, so each thread must have run before the check. */
+	OK(evensong_election_submit(election, EVENSONG_ELECTION_LEADER_GET, on_leader, &election));
+	dispatch_until(election, 1);
 	CHECK(!pthread_sigmask(SIG_BLOCK, NULL, &own) && !sigismember(&own, SIGTERM));
 	tasks = opendir("/proc/self/task");
 	for (struct dirent *task; (task = readdir(tasks));) {
@@ -533,12 +554,41 @@ static void signals(void)
 		fclose(status);
 		/* The C library reserves the signals between the standard and the real-time ones. */
 		for (int number = 1; number <= SIGRTMAX; number++)
-			CHECK(blocked >> (number - 1) & 1 || number == SIGKILL || number == SIGSTOP ||
-			      (number > SIGSYS && number < SIGRTMIN));
+			if (number <= SIGSYS || number >= SIGRTMIN)
+				CHECK((int)(blocked >> (number - 1) & 1) == can_stay_blocked(number));
 		threads++;
 	}
 	closedir(tasks);
 	CHECK(threads == 3);
+	finish();
+}
+
+static void crash(void)
+{
+	start();
+	update("crash");
+	CHECK(!"the process has survived");
+}
+
+static void on_crash(int number)
+{
+	_exit(number != SIGSEGV);
+}
+
+static void handled_crash(void)
+{
+	signal(SIGSEGV, on_crash);
+	crash();
+}
+
+/* The program touches a part of its state outside the callbacks. The relaxed flag orders nothing. */
+static void race(void)
+{
+	start();
+	OK(evensong_replica_submit(handle, "race", 4, on_done, "race"));
+	while (!atomic_load_explicit(&has_raced, memory_order_relaxed))
+		usleep(1000);
+	unguarded = 0;
 	finish();
 }
 
@@ -617,7 +667,7 @@ int main(int argc, char **argv)
 	static const struct { const char *name; void (*run)(void); } scenes[] = {
 		SCENE(results), SCENE(arguments), SCENE(structures), SCENE(stale), SCENE(forks), SCENE(callbacks),
 		SCENE(failed_apply), SCENE(saved), SCENE(polling), SCENE(finalizing), SCENE(signals), SCENE(elections),
-		SCENE(daemon_fails), SCENE(no_daemon),
+		SCENE(crash), SCENE(handled_crash), SCENE(race), SCENE(daemon_fails), SCENE(no_daemon),
 	};
 
 	CHECK(argc == 2 && !sem_init(&entered, 0, 0) && !sem_init(&released, 0, 0));

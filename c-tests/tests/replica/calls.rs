@@ -1,5 +1,6 @@
 //! Runs the scenes of `c/replica/calls.c`, each on a daemon of its own.
 
+use c_tests::checker::{expect_clean, Checker};
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{stage, Daemon, Program};
 use nix::sys::signal::Signal;
@@ -71,8 +72,36 @@ fn finalizing_completes_each_submission_once_and_ends_a_blocking_dispatch() {
 }
 
 #[test]
-fn the_threads_of_the_library_block_all_signals() {
+fn the_threads_of_the_library_block_all_signals_except_those_of_faults() {
     passes("signals");
+}
+
+#[test]
+fn a_crash_in_a_callback_reaches_the_handler_of_the_program() {
+    passes("handled_crash");
+}
+
+#[test]
+fn address_sanitizer_names_the_callback_that_has_crashed() {
+    if !Checker::Address.is_available() {
+        return;
+    }
+    let report = Checker::Address.client(&Daemon::start(), "replica/calls.c").arg("crash").run().stderr;
+    assert!(report.contains("AddressSanitizer: SEGV") && report.contains(" in apply "), "{report}");
+}
+
+#[test]
+fn thread_sanitizer_reports_a_real_race_on_the_state_and_no_false_one() {
+    if !Checker::Thread.is_available() {
+        return;
+    }
+    let run = |name: &str| Checker::Thread.client(&Daemon::start(), "replica/calls.c").arg(name).run();
+    for name in ["results", "callbacks", "failed_apply", "saved", "finalizing"] {
+        expect_clean(&run(name));
+    }
+    let report = run("race").stderr;
+    assert_eq!(report.matches("WARNING: ThreadSanitizer").count(), 1, "{report}");
+    assert!(report.contains("data race") && report.contains("global 'unguarded'"), "{report}");
 }
 
 #[test]

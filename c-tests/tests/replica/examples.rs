@@ -1,7 +1,8 @@
-//! `examples/table.c` and `examples/leader.c` do what the tutorial says, and are clean under valgrind.
+//! `examples/table.c` and `examples/leader.c` do what the tutorial says, and are clean under valgrind and the
+//! sanitizers.
 
+use c_tests::checker::{expect_clean, Checker};
 use c_tests::lab::Lab;
-use c_tests::process::find_in_path;
 use c_tests::{stage, Daemon, Program, Running};
 use evensong_client::{Election, ElectionOptions, OnLoss};
 
@@ -65,32 +66,45 @@ fn a_c_leader_is_seen_by_a_rust_candidate_and_replaced_when_it_ends() {
     assert!(shown_token(second.expect_line("I lead")) > earlier);
 }
 
-/// Runs the table twice on one file, and then the leader, each under `wrapper`.
-fn run_both(wrapper: &[&str], is_static: bool) {
+/// Runs the table twice on one file, and then the leader, as `client` prepares them.
+fn run_both(client: impl Fn(&Daemon, &str) -> Program) {
     let daemon = Daemon::start();
-    let program = |name| daemon.client(&build(name, is_static)).under(wrapper).timeout(2 * TIMEOUT);
+    let program = |name| client(&daemon, name).timeout(2 * TIMEOUT);
     for (value, answer, note) in [("(none)", "added", "initial state"), ("dark red", "replaced", "have restarted")] {
         let mut table = program(TABLE).arg(daemon.dir().join("table")).spawn();
         assert!(table.line().is_some(), "{}", table.stderr_text());
         assert_eq!([ask(&mut table, "colour"), ask(&mut table, "colour dark red")], [value, answer]);
-        assert!(table.finish().expect_success().stderr.contains(note));
+        assert!(expect_clean(&table.finish()).stderr.contains(note));
     }
     let mut leader = program(LEADER).spawn();
     leader.expect_line("I lead");
-    leader.finish().expect_success();
+    expect_clean(&leader.finish());
+}
+
+fn both_are_clean(checker: Checker) {
+    if checker.is_available() {
+        run_both(|daemon, name| checker.client(daemon, name));
+    }
 }
 
 #[test]
 fn both_work_as_static_programs_and_the_table_resumes_from_its_file() {
-    run_both(&[], true);
+    run_both(|daemon, name| daemon.client(&build(name, true)));
 }
 
 #[test]
 fn both_are_clean_under_valgrind() {
-    if find_in_path("valgrind").is_none() {
-        return c_tests::skipped("valgrind is not installed (make deps)");
-    }
-    run_both(&["valgrind", "--quiet", "--error-exitcode=99", "--leak-check=full"], false);
+    both_are_clean(Checker::Valgrind);
+}
+
+#[test]
+fn both_are_clean_under_address_sanitizer() {
+    both_are_clean(Checker::Address);
+}
+
+#[test]
+fn both_are_clean_under_thread_sanitizer() {
+    both_are_clean(Checker::Thread);
 }
 
 /// C++98 lacks the `long long` constants that `corosync/corotypes.h` defines, so it accepts them only without

@@ -2,6 +2,7 @@
 //! `c-tests/c/replica` and `examples`.
 
 mod calls;
+mod descriptor;
 mod examples;
 mod faults;
 mod transfer;

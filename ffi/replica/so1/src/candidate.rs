@@ -8,13 +8,14 @@ use std::sync::mpsc::{sync_channel, SyncSender};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
-use evensong_client::{embedding, Election, Error};
+use evensong_client::{Election, Error};
 use evensong_proto::Status;
 use evensong_runtime::catch_panics;
 use evensong_types::cs_error_t;
 
 use crate::convert;
 use crate::failure::{Failure, Result, PANICKED};
+use crate::threads;
 use crate::types::*;
 
 #[derive(Clone, Copy)]
@@ -69,7 +70,7 @@ struct Slot {
 impl Candidate {
     pub fn new(election: Election) -> Result<Arc<Candidate>> {
         let (jobs, received) = sync_channel::<Job>(1);
-        let thread = embedding::spawn("election", move || received.into_iter().for_each(|job| job()));
+        let thread = threads::spawn("election", Box::new(move || received.into_iter().for_each(|job| job())));
         let thread = thread.map_err(|error| Error::Refused(format!("cannot start a thread: {error}")))?;
         let slot = Mutex::new(Slot { election: Some(election), helper: Some((jobs, thread)) });
         Ok(Arc::new(Candidate { slot, returned: Condvar::new() }))

@@ -8,6 +8,7 @@ use evensong_runtime::guard;
 use evensong_types::cs_error_t;
 
 use crate::failure::{Failure, Result, PANICKED};
+use crate::sanitizer;
 
 /// The number of live `ForkWatch` values.
 static WATCHES: AtomicUsize = AtomicUsize::new(0);
@@ -33,12 +34,14 @@ pub fn updating(body: impl FnOnce() -> Result<()>) -> cs_error_t {
 }
 
 fn run(after_panic: cs_error_t, body: impl FnOnce() -> Result<()>) -> cs_error_t {
-    let mut result = Err(Failure::new(after_panic, PANICKED));
-    guard(|| {
-        result = is_not_forked().and_then(|()| body());
-        Status::Ok
-    });
-    result.map_or_else(|failure| failure.publish(), |()| cs_error_t::CS_OK)
+    sanitizer::in_library(|| {
+        let mut result = Err(Failure::new(after_panic, PANICKED));
+        guard(|| {
+            result = is_not_forked().and_then(|()| body());
+            Status::Ok
+        });
+        result.map_or_else(|failure| failure.publish(), |()| cs_error_t::CS_OK)
+    })
 }
 
 /// The rule covers all handles, because the callbacks of two replicas could otherwise wait for each other.
@@ -51,7 +54,7 @@ fn may_wait() -> Result<()> {
 /// Runs a callback in which the waiting functions must fail.
 pub fn restricted<R>(callback: impl FnOnce() -> R) -> R {
     let previous = IS_RESTRICTED.replace(true);
-    let result = callback();
+    let result = sanitizer::in_program(callback);
     IS_RESTRICTED.set(previous);
     result
 }

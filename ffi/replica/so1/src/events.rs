@@ -1,13 +1,13 @@
 //! A handle's queue of completions and changes, with the descriptor that is readable exactly while dispatch has work.
 
 use std::collections::VecDeque;
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::RawFd;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 use evensong_client::embedding::{Notice, Observer};
 use evensong_client::{Error, Result};
-use nix::sys::eventfd::{EfdFlags, EventFd};
 
+use crate::descriptor::Descriptor;
 use crate::failure;
 use crate::machine::Pointer;
 use crate::types::{evensong_done_fn_t, evensong_leader_fn_t, evensong_leader_t};
@@ -31,10 +31,8 @@ pub enum Next {
 pub struct Events {
     queue: Mutex<Queue>,
     has_work: Condvar,
-    descriptor: EventFd,
 }
 
-#[derive(Default)]
 struct Queue {
     events: VecDeque<Event>,
     /// The submitted calls whose completion has not been taken.
@@ -44,7 +42,7 @@ struct Queue {
     has_stopped: bool,
     /// Whether the program has asked for the descriptor. Until then, the queue spares the system calls for it.
     is_polled: bool,
-    is_readable: bool,
+    descriptor: Descriptor,
     /// Whether a thread has begun to wait for `has_work` since the last notification.
     has_sleepers: bool,
 }
@@ -53,20 +51,41 @@ impl Queue {
     fn has_ended(&self) -> bool {
         self.has_stopped && self.outstanding == 0
     }
+
+    /// Whether dispatch has an event to deliver, or the end to report.
+    fn has_work(&self) -> bool {
+        !self.events.is_empty() || self.has_ended()
+    }
+
+    fn push(&mut self, event: Event) {
+        self.events.push_back(event);
+        if self.is_polled {
+            self.descriptor.wake();
+        }
+    }
 }
 
 impl Events {
     pub fn new() -> Result<Arc<Events>> {
-        let descriptor = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
-        let descriptor = descriptor.map_err(|error| Error::Refused(format!("cannot create an eventfd: {error}")))?;
-        Ok(Arc::new(Events { queue: Mutex::default(), has_work: Condvar::new(), descriptor }))
+        let descriptor = Descriptor::new();
+        let queue = Queue {
+            events: VecDeque::new(),
+            outstanding: 0,
+            has_change: false,
+            has_stopped: false,
+            is_polled: false,
+            descriptor: descriptor.map_err(|error| Error::Refused(format!("cannot create a socket pair: {error}")))?,
+            has_sleepers: false,
+        };
+        Ok(Arc::new(Events { queue: Mutex::new(queue), has_work: Condvar::new() }))
     }
 
     pub fn descriptor(&self) -> RawFd {
         let mut queue = self.lock();
         queue.is_polled = true;
+        let fd = queue.descriptor.fd();
         self.signal(queue);
-        self.descriptor.as_raw_fd()
+        fd
     }
 
     pub fn observer(self: &Arc<Events>) -> Observer {
@@ -74,7 +93,7 @@ impl Events {
         Box::new(move |notice| {
             let mut queue = events.lock();
             if !queue.has_stopped && !std::mem::replace(&mut queue.has_change, true) {
-                queue.events.push_back(Event::Changed);
+                queue.push(Event::Changed);
             }
             queue.has_stopped |= notice == Notice::Stopped;
             events.signal(queue);
@@ -101,7 +120,7 @@ impl Events {
 
     pub fn complete(&self, event: Event) {
         let mut queue = self.lock();
-        queue.events.push_back(event);
+        queue.push(event);
         self.signal(queue);
     }
 
@@ -127,16 +146,22 @@ impl Events {
         Next::Event(event)
     }
 
+    /// Ends a dispatch call. If that leaves work, an edge-triggered waiter needs a new wake-up, because it may have
+    /// taken all earlier ones before the call.
+    pub fn end_dispatch(&self) {
+        let mut queue = self.lock();
+        if queue.is_polled && queue.has_work() {
+            queue.descriptor.renew();
+        }
+    }
+
     /// Brings the descriptor and the waiting threads in line with the queue.
     fn signal(&self, mut queue: MutexGuard<'_, Queue>) {
-        let has_work = !queue.events.is_empty() || queue.has_ended();
-        let is_readable = has_work && queue.is_polled;
-        // The counter alternates between 0 and 1, so both calls fail only if the program has used or closed the
-        // descriptor. Dispatch does not depend on it.
-        match (std::mem::replace(&mut queue.is_readable, is_readable), is_readable) {
-            (false, true) => _ = self.descriptor.write(1),
-            (true, false) => _ = self.descriptor.read(),
-            _ => {}
+        let has_work = queue.has_work();
+        if !has_work {
+            queue.descriptor.clear();
+        } else if queue.is_polled && !queue.descriptor.is_readable() {
+            queue.descriptor.wake();
         }
         if has_work && std::mem::take(&mut queue.has_sleepers) {
             drop(queue);

@@ -12,6 +12,8 @@ use crate::entry::{is_not_forked, ForkWatch};
 use crate::events::{Event, Events, Next};
 use crate::failure::{Failure, Result, FINALIZED};
 use crate::machine::{Machine, Pointer};
+use crate::sanitizer::in_program;
+use crate::threads;
 use crate::types::*;
 
 static HANDLES: Handles<Instance> = Handles::new();
@@ -37,7 +39,8 @@ enum Kind {
 pub fn start_replica(name: &str, given: &evensong_replica_options_t, options: ReplicaOptions) -> Result<u64> {
     let (machine, watch, events) = (Machine::new(given)?, ForkWatch::new()?, Events::new()?);
     let breakage = Arc::clone(&machine.breakage);
-    let replica = Replica::join_with(&Daemon::from_env(), name, machine, options.embedded(events.observer()))?;
+    let options = options.embedded(events.observer(), threads::spawn);
+    let replica = Replica::join_with(&Daemon::from_env(), name, machine, options)?;
     let control = replica.control();
     let kind = Kind::Replica { replica: RwLock::new(Some(replica)), breakage };
     insert(Instance { context: Pointer(given.context), control, events, changed: given.changed, kind, _watch: watch })
@@ -45,7 +48,7 @@ pub fn start_replica(name: &str, given: &evensong_replica_options_t, options: Re
 
 pub fn start_election(name: &str, given: &evensong_election_options_t, options: ElectionOptions) -> Result<u64> {
     let (watch, events) = (ForkWatch::new()?, Events::new()?);
-    let election = Election::join(&Daemon::from_env(), name, options.embedded(events.observer()))?;
+    let election = Election::join(&Daemon::from_env(), name, options.embedded(events.observer(), threads::spawn))?;
     let (control, kind) = (election.control(), Kind::Election(Candidate::new(election)?));
     insert(Instance { context: Pointer(given.context), control, events, changed: given.changed, kind, _watch: watch })
 }
@@ -107,6 +110,7 @@ pub fn dispatch(handle: u64, flags: u32) -> Result<()> {
         }
         left = left.map(|left| left - 1);
     }
+    instance.events.end_dispatch();
     Ok(())
 }
 
@@ -154,18 +158,22 @@ impl Instance {
     fn deliver(&self, event: Event) -> Result<()> {
         let context = self.context.get();
         match event {
-            // SAFETY: the program has supplied this callback for this context.
-            Event::Changed => self.changed.into_iter().for_each(|changed| unsafe { changed(context) }),
+            Event::Changed => {
+                if let Some(changed) = self.changed {
+                    // SAFETY: the program has supplied this callback for this context.
+                    in_program(|| unsafe { changed(context) });
+                }
+            }
             Event::Done(Some(done), argument, result) => {
                 let (code, bytes) = published(result.map_err(|error| self.explain(error)));
                 let data = if bytes.is_empty() { std::ptr::null() } else { bytes.as_ptr().cast() };
                 // SAFETY: the program has supplied this callback for these pointers, and the result outlives the call.
-                unsafe { done(context, code, data, bytes.len(), argument.get()) };
+                in_program(|| unsafe { done(context, code, data, bytes.len(), argument.get()) });
             }
             Event::Leader(Some(done), argument, result) => {
                 let (code, leader) = published(result);
                 // SAFETY: the program has supplied this callback for these pointers, and the leader outlives the call.
-                unsafe { done(context, code, &raw const leader, argument.get()) };
+                in_program(|| unsafe { done(context, code, &raw const leader, argument.get()) });
             }
             Event::Done(None, ..) | Event::Leader(None, ..) => {}
         }

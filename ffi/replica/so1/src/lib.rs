@@ -9,11 +9,14 @@
 mod arguments;
 mod candidate;
 mod convert;
+mod descriptor;
 mod entry;
 mod events;
 mod failure;
 mod instance;
 mod machine;
+mod sanitizer;
+mod threads;
 pub mod types;
 
 use std::ffi::{c_char, c_int, c_void};
@@ -264,11 +267,11 @@ pub unsafe extern "C" fn evensong_replica_save(
 ) -> cs_error_t {
     waiting(|| {
         let (instance, save) = (find(handle)?, save.ok_or_else(|| Failure::null("save"))?);
+        let context = instance.context.get();
         // SAFETY: the program has supplied this callback for these pointers, and the version outlives the call.
-        let call = |version: String| unsafe { save(instance.context.get(), version.as_ptr().cast(), argument) };
-        instance.with_replica(|replica| {
-            replica.read_within(timeout(timeout_ms), |_, version| restricted(|| call(format!("{version}\0"))))
-        })
+        let call = |version: String| restricted(|| unsafe { save(context, version.as_ptr().cast(), argument) });
+        instance
+            .with_replica(|replica| replica.read_within(timeout(timeout_ms), |_, version| call(format!("{version}\0"))))
     })
 }
 
@@ -296,6 +299,9 @@ pub unsafe extern "C" fn evensong_replica_status_get(
 /// Stores it in `fd`. It is readable exactly while `evensong_replica_dispatch` has an event to deliver, or would report
 /// that the replica has stopped. The library owns it: do not read, write or close it, and remove it from the loop
 /// before `evensong_replica_finalize`.
+///
+/// Edge-triggered epoll(7) and `SIGIO` work too, if the program dispatches after each wake-up. New events wake such a
+/// waiter, although several can share a wake-up, and so does a dispatch call that leaves events pending.
 #[no_mangle]
 pub unsafe extern "C" fn evensong_replica_fd_get(handle: evensong_replica_handle_t, fd: *mut c_int) -> cs_error_t {
     immediate(|| {

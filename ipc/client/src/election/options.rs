@@ -45,8 +45,8 @@ impl ElectionOptions {
 
     /// As [`ReplicaOptions::embedded`].
     #[doc(hidden)]
-    pub fn embedded(self, observer: crate::embedding::Observer) -> ElectionOptions {
-        ElectionOptions { replica: self.replica.embedded(observer), ..self }
+    pub fn embedded(self, observer: crate::embedding::Observer, spawn: crate::embedding::Spawn) -> ElectionOptions {
+        ElectionOptions { replica: self.replica.embedded(observer, spawn), ..self }
     }
 
     pub(crate) fn into_replica_options(self) -> Result<ReplicaOptions> {

@@ -6,15 +6,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use nix::sys::signal::{SigSet, SigmaskHow};
-
 use super::pending::Promise;
 use super::shared::{Caller, Shared};
 use super::{Replica, ReplicaOptions, StateMachine, Status, Version};
 use crate::{Error, Result};
-
-/// The stack that C code expects: the usual default of a POSIX thread, and four times that of a Rust thread.
-const STACK_BYTES: usize = 8 << 20;
 
 /// What an [`Observer`] learns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +22,9 @@ pub enum Notice {
 
 /// Called on the replica's thread, or on the thread that stops the replica. It must not block.
 pub type Observer = Box<dyn Fn(Notice) + Send + Sync>;
+
+/// Starts a thread with this name.
+pub type Spawn = fn(&str, Box<dyn FnOnce() + Send>) -> io::Result<JoinHandle<()>>;
 
 /// Access to a replica of any state, which also works while another thread is in a call of its `Election`.
 pub struct Control(Arc<dyn Controlled>);
@@ -70,10 +68,10 @@ impl Control {
 
 #[doc(hidden)]
 impl ReplicaOptions {
-    /// Makes the replica report to `observer`, and start its thread with [`spawn`]. Such a replica must not be
+    /// Makes the replica report to `observer`, and start its thread with `spawn`. Such a replica must not be
     /// dropped on its own thread.
-    pub fn embedded(self, observer: Observer) -> ReplicaOptions {
-        ReplicaOptions { observer: Some(observer), ..self }
+    pub fn embedded(self, observer: Observer, spawn: Spawn) -> ReplicaOptions {
+        ReplicaOptions { observer: Some(observer), spawn, ..self }
     }
 }
 
@@ -102,13 +100,4 @@ impl<S: StateMachine> Replica<S> {
     pub fn read_within<R>(&self, timeout: Duration, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
         self.lock(timeout)?.intact().map(|(state, version)| read(state, version))
     }
-}
-
-/// Starts a thread that blocks all signals from its first instruction on, so that the program's threads get them.
-pub fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
-    let previous = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
-    let thread = std::thread::Builder::new().name(name.to_owned()).stack_size(STACK_BYTES).spawn(run);
-    // The call fails only for an invalid operation, and the same operation has succeeded above.
-    let _ = previous.thread_set_mask();
-    thread
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::embedding::Observer;
+use super::embedding::{Observer, Spawn};
 use super::Version;
 
 /// How long a call waits by default: longer than the ring takes to remove a silent node with default settings.
@@ -82,6 +82,8 @@ pub struct ReplicaOptions {
     pub(super) has_details: bool,
     /// Set only by the C library.
     pub(super) observer: Option<Observer>,
+    /// Starts the replica's thread. Only the C library changes it.
+    pub(super) spawn: Spawn,
 }
 
 impl ReplicaOptions {
@@ -98,6 +100,7 @@ impl ReplicaOptions {
             lease: None,
             has_details: true,
             observer: None,
+            spawn: |name, run| std::thread::Builder::new().name(name.to_owned()).spawn(run),
         }
     }
 

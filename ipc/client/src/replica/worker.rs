@@ -14,7 +14,7 @@ use super::protocol::{Outcome, Protocol};
 use super::queue::Call;
 use super::shared::{Caller, Load, Progress, Shared};
 use super::surroundings::Surroundings;
-use super::{embedding, ReplicaOptions, StateMachine};
+use super::{ReplicaOptions, StateMachine};
 use crate::{Error, Event, Group, Result};
 
 /// The maximum number of events, and of message bytes, that the thread receives before it acknowledges and applies
@@ -51,6 +51,7 @@ impl<S: StateMachine> Worker<S> {
         let clock = SystemTime::UNIX_EPOCH.elapsed().ok().and_then(|time| time.as_nanos().try_into().ok());
         let (seed, has_details) = (RandomState::new().hash_one(group.member()), options.has_details);
         let observer = options.observer.take();
+        let spawn = options.spawn;
         let mut protocol = Protocol::new(group.member(), seed, clock.unwrap_or(0), options);
         protocol.set_quorate(surroundings.is_quorate()?);
         protocol.set_nodes(0, &surroundings.size().listed);
@@ -65,10 +66,7 @@ impl<S: StateMachine> Worker<S> {
             state_changes: 0,
             ticked: Instant::now(),
         };
-        let thread = match shared.is_embedded() {
-            true => embedding::spawn("replica", move || worker.run()),
-            false => std::thread::Builder::new().name("replica".to_owned()).spawn(move || worker.run()),
-        };
+        let thread = spawn("replica", Box::new(move || worker.run()));
         Ok((shared, thread.map_err(|error| Error::Refused(format!("cannot start a thread: {error}")))?))
     }
 
