@@ -108,7 +108,7 @@ tests)
 	want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
 	want strace 'fails the system calls of a running daemon' have strace
 	want valgrind 'checks the examples, and a client that forks in a callback' have valgrind
-	want "libgcc-$(cc -dumpversion 2>/dev/null)-dev" 'AddressSanitizer and ThreadSanitizer, for the same tests' have_sanitizers
+	want "libgcc-$(cc -dumpversion 2>/dev/null)-dev" 'the sanitizers, for the same tests' have_sanitizers
 	want ethtool "sets the offloads of the benchmark's network" have_admin ethtool
 	want cmake 'for the test of the pkg-config files with CMake' have cmake
 	want mold 'for the same test with other linkers' have mold

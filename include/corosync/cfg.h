@@ -373,7 +373,10 @@ cs_error_t corosync_cfg_reload_config(corosync_cfg_handle_t handle);
  *
  * # Errors
  *
- * - `CS_ERR_LIBRARY`: A log file could not be opened.
+ * - `CS_ERR_NOT_EXIST`: The directory of a log file does not exist.
+ * - `CS_ERR_ACCESS`: The daemon may not write a log file.
+ * - `CS_ERR_NO_SPACE`: The file system has no space for a new log file.
+ * - `CS_ERR_LIBRARY`: A log file could not be opened for another reason.
  */
 cs_error_t corosync_cfg_reopen_log_files(corosync_cfg_handle_t handle);
 

@@ -638,6 +638,9 @@ cs_error_t evensong_replica_status_get(evensong_replica_handle_t handle,
  * Stores it in `fd`. It is readable exactly while `evensong_replica_dispatch` has an event to deliver, or would report
  * that the replica has stopped. The library owns it: do not read, write or close it, and remove it from the loop
  * before `evensong_replica_finalize`.
+ *
+ * Edge-triggered epoll(7) and `SIGIO` work too, if the program dispatches after each wake-up. New events wake such a
+ * waiter, although several can share a wake-up, and so does a dispatch call that leaves events pending.
  */
 cs_error_t evensong_replica_fd_get(evensong_replica_handle_t handle,
                                    int *fd);

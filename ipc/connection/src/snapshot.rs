@@ -4,8 +4,8 @@
 //! before the fork, and the child puts the copy at their address. Those pages are then no longer shared, and the
 //! child's connection moves to a second mapping of the shared memory.
 //!
-//! `fork` has no way to report a failure of these steps. They fail only if the kernel refuses memory or `mremap`, and the
-//! event then stays shared, as `docs/programming/DISPATCH.md` warns.
+//! `fork` has no way to report a failure of these steps. They fail only if the kernel refuses memory or `mremap`, and
+//! the event then stays shared, as `docs/programming/DISPATCH.md` warns.
 
 use std::cell::UnsafeCell;
 use std::io;
