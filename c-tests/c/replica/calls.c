@@ -23,8 +23,10 @@ static cs_error_t last_outcome;
 static evensong_leader_t last_leader;
 static char version[EVENSONG_REPLICA_VERSION_SIZE], large[EVENSONG_REPLICA_UPDATE_MAX + 1];
 static sem_t entered, released;
-static volatile int unguarded, *volatile nowhere;
-static atomic_int has_raced;
+static volatile int *volatile nowhere;
+static volatile long unguarded;
+/* The steps of the scene "race". Relaxed accesses order nothing for ThreadSanitizer. */
+static atomic_int has_submitted, has_raced;
 
 static void read_count(void *context, void *argument)
 {
@@ -84,6 +86,12 @@ static void hold(void)
 	sem_wait(&released);
 }
 
+static void await_flag(atomic_int *flag)
+{
+	while (!atomic_load_explicit(flag, memory_order_relaxed))
+		usleep(1000);
+}
+
 static int is(const evensong_update_t *update, const char *text)
 {
 	return update->len == strlen(text) && !memcmp(update->data, text, update->len);
@@ -100,6 +108,7 @@ static int apply(void *context, const evensong_update_t *update, evensong_buffer
 	if (is(update, "crash"))
 		*nowhere = 1;
 	if (is(update, "race")) {
+		await_flag(&has_submitted);
 		unguarded++;
 		atomic_store_explicit(&has_raced, 1, memory_order_relaxed);
 	}
@@ -581,13 +590,16 @@ static void handled_crash(void)
 	crash();
 }
 
-/* The program touches a part of its state outside the callbacks. The relaxed flag orders nothing. */
+/*
+ * The program touches a part of its state outside the callbacks. The apply callback waits until the submission has
+ * returned, because a call that returned after the callback would order the two accesses.
+ */
 static void race(void)
 {
 	start();
 	OK(evensong_replica_submit(handle, "race", 4, on_done, "race"));
-	while (!atomic_load_explicit(&has_raced, memory_order_relaxed))
-		usleep(1000);
+	atomic_store_explicit(&has_submitted, 1, memory_order_relaxed);
+	await_flag(&has_raced);
 	unguarded = 0;
 	finish();
 }
