@@ -5,8 +5,8 @@
 //! rotation. A link therefore counts as slow only if *every* pong is late for seconds. The ring's bursts also overflow
 //! shallow queues now and then, so a ping that is lost under load counts half as much as one lost on an idle link.
 //!
-//! Pings that are lost while no link reaches the peer do not count. An outage of the peer or of the whole network says
-//! nothing about one link, and there is no better link for the data.
+//! Pings that are lost in an outage that takes all links to the peer down do not count. An outage of the peer or of
+//! the whole network says nothing about one link, and there is no better link for the data.
 
 use super::heartbeat::Answer;
 use crate::stats::knet::{Condition, LinkQuality};

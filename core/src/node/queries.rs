@@ -164,6 +164,16 @@ impl Node {
         self.shared.ring.counters()
     }
 
+    /// The timeout that a rotation of the token must stay below. With fast membership, that can be the lease.
+    pub fn rotation_limit(&self) -> Span {
+        self.shared.ring.rotation_limit()
+    }
+
+    /// The number of nodes that the token passes in a rotation. During recovery, these are the new ring's members.
+    pub fn token_hops(&self) -> usize {
+        self.shared.ring.membership().view().members.len()
+    }
+
     /// The failure timeout of the ring; `None` unless it uses fast membership.
     pub fn failure_timeout(&self) -> Option<Span> {
         self.shared.ring.membership().terms().map(|terms| terms.timeout)

@@ -64,7 +64,7 @@ use crate::run::Run;
 use crate::seq::Seq;
 pub use crate::stats::RingCounters;
 use crate::stats::WindowStats;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::bundle;
 use crate::wire::commit::CommitToken;
@@ -852,6 +852,11 @@ impl<M> Ring<M> {
     /// The most frames per rotation that this node accepts on a ring of evensong nodes.
     pub fn receive_window(&self) -> u32 {
         self.policy.receive_window(&self.env)
+    }
+
+    /// The timeout that a rotation must stay below.
+    pub fn rotation_limit(&self) -> Span {
+        self.env.rotation_limit()
     }
 
     /// The window in use.

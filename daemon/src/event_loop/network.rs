@@ -217,10 +217,9 @@ impl<S: Environment> EventLoop<S> {
         let Some(network) = &mut self.network else { return false };
         if network.runs.is_empty() && !network.is_quiet() {
             network.quiet_at = None;
-            let members = self.node.members();
-            let token_timeout = Duration::from_nanos(self.node.config().totem.token.0);
-            network.net.set_members(members);
-            network.receive(RingLimits { token_timeout, members: members.len() });
+            network.net.set_members(self.node.members());
+            let rotation_limit = Duration::from_nanos(self.node.rotation_limit().0);
+            network.receive(RingLimits { rotation_limit, members: self.node.token_hops() });
         }
         network.release_token();
         !network.runs.is_empty()

@@ -37,7 +37,8 @@ const SAMPLE_FRAMES: usize = 4;
 /// If the first frame of a batch needs this many retransmissions, single datagrams are being lost too, so the loss is
 /// not blamed on GSO.
 const RESENDS_MAX: u32 = 3;
-/// If a token needs `RESENDS_MAX` retransmissions and none arrives for this long, the network is away altogether.
+/// If a token needs `RESENDS_MAX` retransmissions and no frame at all arrives for this long, the network is away. A late
+/// token alone shows nothing, because it is lost together with the batch in which it travels.
 const OUTAGE_MIN: Duration = Duration::from_secs(1);
 
 /// The leading frames of a batch, tracked until all members have confirmed them.
@@ -89,10 +90,10 @@ struct Tracker {
     highest: Option<Seq>,
     /// The `token_seq` (which counts hops) and aru of the last token received.
     token: Option<(Seq, Seq)>,
-    /// When that token arrived.
-    token_arrived: Option<Instant>,
-    /// How often this node has sent a token since then.
+    /// How often this node has sent a token since that one arrived.
     tokens_sent: u32,
+    /// When the last frame of any kind arrived; `None` before the first one on this ring.
+    last_arrival: Option<Instant>,
     samples: VecDeque<Sample>,
 }
 
@@ -145,11 +146,10 @@ impl Tracker {
         }
     }
 
-    /// Records that a new token has arrived, and returns whether it ends an outage.
+    /// Records that a frame has arrived, and returns whether it ends an outage.
     fn ends_outage(&mut self, now: Instant) -> bool {
-        let previous = self.token_arrived.replace(now);
-        let tokens_sent = std::mem::take(&mut self.tokens_sent);
-        tokens_sent > RESENDS_MAX && previous.is_some_and(|previous| now - previous >= OUTAGE_MIN)
+        let Some(previous) = self.last_arrival.replace(now) else { return false };
+        self.tokens_sent > RESENDS_MAX && now - previous >= OUTAGE_MIN
     }
 
     fn take_confirmed(&mut self, stable: Seq) -> Option<Sample> {
@@ -165,6 +165,7 @@ impl Tracker {
             return None;
         }
         self.advance(token.seq);
+        self.tokens_sent = 0;
         token.rtr.iter().for_each(|(ring, seq)| self.on_request(*ring, *seq));
         let (_, previous) = self.token.replace((token.token_seq, token.aru))?;
         Some(if token.aru.is_before(previous) { token.aru } else { previous })
@@ -224,18 +225,19 @@ impl OffloadGuard {
 
     /// Inspects received frames before the ring handles them.
     pub fn receive(&mut self, run: &Run, now: Instant) {
+        // The losses of several outages must not add up. An outage either breaks the ring or holds up its token.
+        let is_new_ring = self.tracker.last_arrival.is_none();
+        let ends_outage = self.tracker.ends_outage(now);
+        if ends_outage {
+            self.tracker.samples.clear();
+        }
+        if is_new_ring || ends_outage {
+            self.losses = Losses::default();
+        }
         self.tracker.on_data(run);
         let Some(stable) = token(run.frame(run.len() - 1)).and_then(|token| self.tracker.on_token(&token)) else {
             return;
         };
-        // The losses of several outages must not add up. An outage either breaks the ring or holds up its token.
-        if self.tracker.token_arrived.is_none() {
-            self.losses = Losses::default();
-        }
-        if self.tracker.ends_outage(now) {
-            self.tracker.samples.clear();
-            self.losses = Losses::default();
-        }
         while let Some(sample) = self.tracker.take_confirmed(stable) {
             if sample.requested.count_ones() < sample.frames {
                 self.on_arrival(&sample);

@@ -25,8 +25,8 @@ use evensong_proto::ids::RingId;
 
 use super::offload::token;
 
-/// The longest wait of one token. It is several times as long as a visit that congestion control allows on 10 Mbit/s,
-/// and too short to make fast membership ask for the members' status.
+/// The longest wait of one token. It is several times as long as a visit that congestion control allows on 10 Mbit/s.
+/// Short timeouts lower it (see [`RingLimits`]).
 const WAIT_MAX: Duration = Duration::from_millis(200);
 /// Queued bytes count as stuck if none of them leaves in the time that all of them need at 2 Mbit/s. The time must
 /// depend on their number, because the kernel may release a whole GSO batch at once.
@@ -39,17 +39,17 @@ const POLL_DIVISOR: u32 = 32;
 /// The properties of the ring that limit a wait.
 #[derive(Clone, Copy, Debug)]
 pub struct RingLimits {
-    /// The token timeout.
-    pub token_timeout: Duration,
-    /// The number of members.
+    /// The timeout that a rotation must stay below: the token timeout, or the lease if that is shorter.
+    pub rotation_limit: Duration,
+    /// The number of members through which the token circulates.
     pub members: usize,
 }
 
 impl RingLimits {
-    /// Even if the token waits at every member, a rotation uses only a quarter of the token timeout for that.
+    /// Even if the token waits at every member, a rotation uses only a quarter of its limit for that.
     fn longest_wait(self) -> Duration {
         let members = self.members.max(1) as u32;
-        WAIT_MAX.min(self.token_timeout / 4 / members)
+        WAIT_MAX.min(self.rotation_limit / 4 / members)
     }
 }
 

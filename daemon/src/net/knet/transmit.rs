@@ -14,6 +14,7 @@ use evensong_proto::ids::LinkId;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags};
 
+use super::bulk_links::BulkLinks;
 use super::burst::{Burst, Sealed};
 use super::workers::Workers;
 use crate::net::crypto::{EnvelopeKey, GcmKey};
@@ -53,6 +54,7 @@ pub struct Transmitter {
     bursts: Vec<Burst>,
     workers: Workers<Burst>,
     egress: Egress,
+    bulk_links: BulkLinks,
 }
 
 impl Transmitter {
@@ -63,6 +65,7 @@ impl Transmitter {
             bursts: Vec::new(),
             workers: Workers::new(threads.unwrap_or(DEFAULT_THREADS) as usize)?,
             egress: Egress { senders: BTreeMap::new(), destinations: BTreeMap::new(), epoll },
+            bulk_links: BulkLinks::default(),
         })
     }
 
@@ -112,7 +115,10 @@ impl Transmitter {
     pub fn flush(&mut self, counters: &mut Counters) {
         let send = |burst: &Burst, sealed: Sealed| {
             let datagrams = sealed.record(&mut counters.handle);
-            burst.distribute(datagrams, |path, runs| self.egress.send(path, runs, Kind::Data, counters));
+            burst.distribute(datagrams, |path, runs| {
+                self.bulk_links.on_send(path.link, runs.iter().map(|run| run.len()).sum());
+                self.egress.send(path, runs, Kind::Data, counters);
+            });
         };
         if self.key.is_clear() {
             // Sealing clear text is only a copy, which is too cheap to hand to another thread.
@@ -120,11 +126,13 @@ impl Transmitter {
         } else {
             self.workers.run(&mut self.bursts, send);
         }
+        self.bulk_links.end_send();
     }
 
-    /// The bytes of all links that have not left this host yet.
+    /// The bytes of the ring's data that have not left this host on any link yet.
     pub fn unsent_bytes(&mut self) -> usize {
-        self.egress.senders.values_mut().map(Sender::unsent_bytes).sum()
+        let senders = self.egress.senders.iter_mut().filter(|(link, _)| self.bulk_links.contains(**link));
+        senders.map(|(_, sender)| sender.unsent_bytes()).min().unwrap_or(0)
     }
 
     /// Sends datagrams that waited for space in a socket buffer.

@@ -24,6 +24,8 @@ enum Fate {
     Outage,
     /// All are lost, and so is the token for 10 s. Then their first retransmission arrives.
     SwitchAway,
+    /// The same, except that the peers' copies of the previous token keep arriving.
+    LostWithToken,
 }
 
 struct Harness {
@@ -108,10 +110,21 @@ impl Harness {
             (0..RESENDS_MAX).for_each(|_| _ = self.send([token.clone()]));
             self.now += Duration::from_secs(10);
         }
+        if matches!(fate, Fate::LostWithToken) {
+            let previous = self.guard.tracker.token.map_or(Seq(0), |(hops, _)| hops);
+            let copy = Token { token_seq: previous, ..Token::first(self.guard.tracker.ring, Seq(0)) };
+            let mut frame = Vec::new();
+            copy.encode(NodeId(2), NodeId(1), Order::NATIVE, &mut frame);
+            for _ in 0..20 {
+                self.send([token.clone()]);
+                self.now += Duration::from_millis(100);
+                self.guard.receive(&Run::from(bytes::Bytes::from(frame.clone())), self.now);
+            }
+        }
         let (from, rounds) = match fate {
             Fate::LostFrom(from) => (from, 1),
             Fate::Outage => (0, RESENDS_MAX),
-            Fate::SwitchAway => (0, 1),
+            Fate::SwitchAway | Fate::LostWithToken => (0, 1),
             Fate::Arrives | Fate::RepairedByPeer => (0, 0),
         };
         let lost: Vec<Seq> = (from..count).map(|at| first.plus(at)).collect();
@@ -186,6 +199,13 @@ fn outages_that_hold_up_the_token_leave_offload_on() {
     let mut harness = Harness::new();
     assert_eq!(harness.batches(Fate::SwitchAway), 100);
     assert_eq!(harness.log, []);
+}
+
+#[test]
+fn lost_batches_switch_offload_off_even_if_they_delay_the_token_for_seconds() {
+    let mut harness = Harness::new();
+    let batches = (0..100).take_while(|_| harness.visit(20, FULL, Fate::LostWithToken)).count();
+    assert!(batches <= 2 * EXCESS_MAX as usize, "{batches}");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use evensong_proto::ids::NodeId;
 use super::*;
 
 const RING: RingId = RingId { rep: NodeId(1), seq: 4 };
-const LIMITS: RingLimits = RingLimits { token_timeout: Duration::from_secs(3), members: 3 };
+const LIMITS: RingLimits = RingLimits { rotation_limit: Duration::from_secs(3), members: 3 };
 /// The frames of one visit.
 const VISIT: u32 = 40;
 /// The kernel memory of one small packet.
@@ -109,10 +109,10 @@ fn packets_for_a_dead_host_delay_only_one_token() {
 }
 
 #[test]
-fn the_waits_of_all_members_stay_far_below_the_token_timeout() {
+fn the_waits_of_all_members_stay_far_below_the_rotation_limit() {
     for (timeout_ms, members, expected) in [(3000, 3, 200..=207), (400, 5, 20..=21)] {
         let mut harness = Harness::new();
-        harness.limits = RingLimits { token_timeout: Duration::from_millis(timeout_ms), members };
+        harness.limits = RingLimits { rotation_limit: Duration::from_millis(timeout_ms), members };
         // The bytes were still moving at the first token's release, so the second token waits too.
         for _ in 0..2 {
             let waited = harness.wait(VISIT, draining(4_000_000, 0));
