@@ -11,7 +11,7 @@ use crate::config::problem::Place;
 use crate::net::{NetConfig, TransportKind};
 
 /// The remedy for settings that only knet can honour.
-pub const UPGRADE_HINT: &str = "\"evensong config upgrade\" prints the equivalent knet file";
+pub const UPGRADE_HINT: &str = "\"evensong config upgrade\" prints the equivalent knet file, which takes a restart";
 /// The cmap keys of the local id and address.
 pub const ID_KEY: &str = "totem.nodeid";
 pub const ADDRESS_KEY: &str = "totem.interface.0.bindnetaddr";

@@ -33,7 +33,9 @@ fn named_by(entry: &Entry, nodes: &[Node], problems: &mut Problems) -> Option<us
     let found = nodes.iter().position(is_named);
     if found.is_none() {
         let text = format!("no node is named {}", quoted(&entry.value));
-        problems.error(&entry.at, "evensong.local_node", text).hint("use a name of the nodelist");
+        problems
+            .error(&entry.at, "evensong.local_node", text)
+            .hint("use a name of the nodelist; a change of this key takes a restart");
     }
     found
 }

@@ -60,6 +60,12 @@ fn a_failed_lookup_is_not_an_unknown_user() {
     let load = || with("logging {", "uidgid {\nuid: no-such-user\n}\nlogging {");
     let outcome = failing(&[libc::SYS_openat], Errno::EMFILE, load);
     rejected(&outcome, &["14: error", "cannot look up the user", "Too many open files"]);
+
+    // Each part of the hint helps: a numeric id during the failure, and a name after it.
+    has(&outcome, &["check the name service, or use the numeric id"]);
+    let admit = |user: &str| with("logging {", &format!("uidgid {{\nuid: {user}\n}}\nlogging {{"));
+    assert!(failing(&[libc::SYS_openat], Errno::EMFILE, || admit("0")).config.is_some());
+    assert!(admit("root").config.is_some());
 }
 
 #[test]
