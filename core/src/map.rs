@@ -118,6 +118,16 @@ impl Map {
         self.dropped.first_key_value().map(|(key, refused)| (key.as_str(), *refused))
     }
 
+    /// Whether [`Map::dropped`] could return this key.
+    pub fn has_dropped(&self, key: &str) -> bool {
+        self.dropped.contains_key(key)
+    }
+
+    /// Stops reporting a key that the daemon has failed to set. Any earlier value stays.
+    pub fn forget_dropped(&mut self, key: &str) {
+        self.dropped.remove(key);
+    }
+
     /// Whether a client could no longer add a key of the largest size.
     pub fn is_full(&self) -> bool {
         self.bytes + NAME_MAX + VALUE_MAX + ENTRY_COST > BYTES_MAX

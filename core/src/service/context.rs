@@ -59,6 +59,8 @@ pub struct Maps {
     pub config: Map,
     /// Statistics.
     pub stats: Map,
+    /// The keys of the latest reload that `config` reports as dropped.
+    dropped_by_reload: Vec<String>,
 }
 
 impl Maps {
@@ -72,6 +74,22 @@ impl Maps {
                 MapEdit::Delete { key } => self.config.remove(key),
                 MapEdit::SetStat { key, value } => result = result.and(self.stats.try_put(key, value.clone())),
                 MapEdit::DeleteStat { key } => self.stats.remove(key),
+            }
+        }
+        result
+    }
+
+    /// Like [`Maps::edit`], for the edits of a reload. Those set again each key that the file still has and the map
+    /// lacks, so the failures of the previous reload no longer count.
+    pub fn reload(&mut self, edits: &[MapEdit]) -> Result<(), Refused> {
+        for key in self.dropped_by_reload.drain(..) {
+            self.config.forget_dropped(&key);
+        }
+        let result = self.edit(edits);
+        for edit in edits {
+            let MapEdit::Set { key, .. } = edit else { continue };
+            if self.config.has_dropped(key) {
+                self.dropped_by_reload.push(key.clone());
             }
         }
         result

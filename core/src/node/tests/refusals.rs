@@ -55,6 +55,18 @@ fn a_reload_that_cannot_store_a_key_fails_and_the_key_is_named() {
 }
 
 #[test]
+fn a_key_that_could_not_be_stored_is_forgotten_once_the_file_no_longer_has_it() {
+    let mut bench = Bench::new(false);
+    let too_long = Value::Binary(vec![0; VALUE_MAX + 1]);
+    bench.feed(Input::Map(vec![edit("the.daemons", too_long.clone())]));
+    reload(&mut bench, "some.key", too_long);
+    assert_eq!(reload(&mut bench, "other.key", Value::U8(1)), [reply(1, Status::Ok)]);
+    // The reload does not repair a key that has not come from the file.
+    let dropped = Refusal::KeyDropped { key: "the.daemons".to_owned(), reason: "its value is too long" };
+    assert_eq!(refusals(&mut bench, 0), [dropped]);
+}
+
+#[test]
 fn ignored_totem_settings_are_reported_until_they_are_corrected() {
     let mut bench = Bench::new(false);
     bench.feed(Input::Map(vec![edit("totem.token", Value::U32(1))]));

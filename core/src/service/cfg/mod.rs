@@ -245,7 +245,7 @@ impl ControlService for Cfg {
     fn reloaded(&mut self, reload: Option<&Reload>, context: &mut Context<'_>) {
         let edited = reload.map(|reload| {
             set(context, RELOAD_IN_PROGRESS, Value::U8(1));
-            context.maps.edit(&reload.edits)
+            context.maps.reload(&reload.edits)
         });
         if let Some(Err(refused)) = edited {
             let text = format!("The reload is incomplete: a key could not be stored, because {}", refused.reason());
