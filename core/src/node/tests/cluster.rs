@@ -64,6 +64,8 @@ struct Cluster {
     closed: Vec<(u32, ClientId)>,
     /// Whether optional services may panic.
     injects_panics: bool,
+    /// Whether a node's invariants are checked after each input. That takes time in proportion to its clients.
+    checks_invariants: bool,
     /// Log lines, each with its node.
     logs: Vec<(u32, String)>,
     /// The topics of the debug log with which nodes start.
@@ -103,6 +105,7 @@ impl Cluster {
             last_error: BTreeMap::new(),
             closed: Vec::new(),
             injects_panics: false,
+            checks_invariants: true,
             logs: Vec::new(),
             topics: Topics::default(),
             explained: Vec::new(),
@@ -143,7 +146,7 @@ impl Cluster {
         let Some(node) = self.nodes.get_mut(&id) else { return };
         if self.injects_panics {
             node.check_protocol();
-        } else {
+        } else if self.checks_invariants {
             node.check();
         }
         let mut sends = Vec::new();

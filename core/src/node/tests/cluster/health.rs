@@ -1,5 +1,6 @@
 //! Health reports and their log lines, on virtual time.
 
+use evensong_proto::saf::{self, Blob, PART_MAX};
 use evensong_proto::{cmap, Value};
 
 use super::*;
@@ -201,4 +202,76 @@ fn a_summary_that_is_too_large_to_send_is_reported() {
         let services = health(&mut cluster).services;
         assert_eq!(services.iter().filter(|it| it.what.contains("summary has 20000 bytes")).count(), reports);
     }
+}
+
+/// Only corosync admits that many clients.
+#[test]
+fn a_member_with_too_many_groups_is_reported_until_its_leaking_client_ends() {
+    let mut cluster = Cluster::new(&[1, 2]);
+    cluster.run(1000);
+    cluster.checks_invariants = false;
+    let leaked = (1..=1 << 16).map(ClientId);
+    for client in leaked.clone() {
+        cluster.feed(2, Input::Connect { client, service: Service::Cpg, pid: 9 });
+        let request = Request::CpgJoin { pid: 9, group: name(&client.0.to_string()), flags: 0 };
+        cluster.feed(2, Call::Request { client, request });
+        if client.0.is_multiple_of(256) {
+            cluster.run(10);
+        }
+    }
+    cluster.run(1000);
+    let services = health(&mut cluster).services;
+    let [full] = &services[..] else { panic!("{services:?}") };
+    assert_eq!(full.fault.nodes(), [NodeId(2)]);
+    assert!(full.advice.contains("opens cpg connections without closing them"), "{full:?}");
+
+    // The newest client is the cheapest to remove.
+    for client in leaked.rev() {
+        cluster.feed(2, Input::Disconnect { client });
+        if client.0.is_multiple_of(64) {
+            cluster.run(2);
+        }
+    }
+    cluster.run(1000);
+    assert_eq!(health(&mut cluster).services, []);
+    cluster.join(1);
+    cluster.join(2);
+    cluster.run(100);
+    cluster.mcast(2, b"heard again", Guarantee::Agreed);
+    cluster.run(100);
+    assert_eq!(cluster.take(1).last().map(String::as_str), Some("2:heard again"));
+}
+
+/// Sends a part of a large SA Forum call to node 1, and returns the error code of the reply.
+fn send_part(cluster: &mut Cluster, client: u32, index: usize) -> u32 {
+    let part = saf::Request::Part { offset: (index * PART_MAX) as u32, last: false, bytes: Blob(vec![0; PART_MAX]) };
+    cluster.feed(1, Call::Request { client: ClientId(client), request: Request::Control(Box::new(part.into())) });
+    cluster.run(10);
+    cluster.last_error[&1]
+}
+
+#[test]
+fn overloaded_sa_forum_services_work_again_once_a_client_that_hangs_in_a_large_call_ends() {
+    let mut cluster = formed();
+    // With so little memory, the first parts of eight calls fill the space for large calls.
+    let mut config = cluster.nodes[&1].config().clone();
+    config.saf.memory = Some(16 << 20);
+    cluster.feed(1, Input::Reconfigure(Box::new(config)));
+    cluster.run(1000);
+    for client in 1..=9 {
+        cluster.feed(1, Input::Connect { client: ClientId(client), service: Service::Saf, pid: client });
+    }
+    // The oldest call may exceed that space.
+    for (client, index) in (1..=8).map(|client| (client, 0)).chain([(1, 1)]) {
+        assert_eq!(send_part(&mut cluster, client, index), Status::Ok as u32);
+    }
+    cluster.run(60_000);
+    assert_eq!(send_part(&mut cluster, 9, 0), Status::TryAgain as u32);
+    let services = health(&mut cluster).services;
+    let [overloaded] = &services[..] else { panic!("{services:?}") };
+    assert!(overloaded.advice.contains("check for a client that hangs in a large call"), "{overloaded:?}");
+
+    cluster.feed(1, Input::Disconnect { client: ClientId(1) });
+    assert_eq!(health(&mut cluster).services, []);
+    assert_eq!(send_part(&mut cluster, 9, 0), Status::Ok as u32);
 }

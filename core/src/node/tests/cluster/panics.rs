@@ -143,6 +143,26 @@ fn a_message_that_makes_all_nodes_panic_leaves_the_ring_and_its_quorum() {
     assert_eq!((replies(&cluster, 1), cluster.last_error[&1]), (1, Status::Library as u32));
 }
 
+#[test]
+fn the_advised_restart_brings_a_stopped_service_back() {
+    let mut cluster = contending();
+    spring(&mut cluster, &[1], "deliver");
+    let advice = node(&mut cluster, 1).report().services[0].advice;
+    assert!(advice.contains("Report this bug with the output of evensong report, and restart the daemon"), "{advice}");
+
+    cluster.feed(1, Input::Stop);
+    cluster.run(1000);
+    cluster.start(1, &ALL);
+    cluster.run(5000);
+    assert_eq!(refusals(&mut cluster, 1), []);
+    cluster.answered.clear();
+    connect(&mut cluster, 1, CLIENT);
+    // The resource is not created, so the call succeeds only if the node has got the replica of the others.
+    let open = lck::Op::Open { handle: 1, name: Blob(b"r".into()), create: false };
+    ask(&mut cluster, 1, CLIENT, saf::Request::Call { op: open.into() });
+    assert_eq!((replies(&cluster, 1), cluster.last_error[&1]), (1, Status::Ok as u32));
+}
+
 /// Lets the registered service `S` of node 1 panic. Returns the number of rings that this causes.
 fn rings_after_a_panic_of<S: ControlService>(title: &'static str) -> u64 {
     let mut cluster = Cluster::new(&ALL);
