@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use c_tests::lab::{Config, DEEP_QUEUE};
+use c_tests::lab::{Config, Engine, DEEP_QUEUE};
 use nix::sys::signal::Signal;
 
 use crate::scene::{knet, one_link, udpu, Scene, FILE, KEY};
@@ -143,6 +143,25 @@ fn name_link(scene: &Scene, hosts: &str) {
 fn repair_name(scene: &mut Scene) {
     scene.shell("sed -i /second/d /etc/hosts; echo '10.88.1.1 second' >> /etc/hosts");
     scene.reload().expect_success();
+}
+
+/// Restarts node 3 with a kernel that seems to be in FIPS mode.
+fn enter_fips_mode(scene: &mut Scene) {
+    scene.restart_with(|scene| {
+        scene.shell("mount -t tmpfs none /proc/sys; mkdir /proc/sys/crypto; echo 1 >/proc/sys/crypto/fips_enabled");
+        scene.assert_test_warns("FIPS mode");
+    });
+}
+
+fn switch_to_corosync(scene: &mut Scene) {
+    if !Engine::Corosync.is_available() {
+        // The skip has been reported, and the row must still end healthy.
+        scene.shell("umount /proc/sys");
+        return;
+    }
+    scene.lab.node(3).stop();
+    scene.lab.node(3).start(Engine::Corosync);
+    scene.lab.wait_for_ring(&[1, 2, 3]);
 }
 
 #[rustfmt::skip]
@@ -314,10 +333,7 @@ pub static FAULTS: &[Fault] = &[
     },
     Fault {
         name: "FIPS mode",
-        inject: |scene| scene.restart_with(|scene| {
-            scene.shell("mount -t tmpfs none /proc/sys; mkdir /proc/sys/crypto; echo 1 >/proc/sys/crypto/fips_enabled");
-            scene.assert_test_warns("FIPS mode");
-        }),
+        inject: enter_fips_mode,
         repair: |scene| scene.shell("umount /proc/sys"),
         shown: ("fips", &[3]), words: "not FIPS-validated", ..RESTART
     },
@@ -517,6 +533,10 @@ fn drop_on_link_1(scene: &Scene, from: usize, to: usize, condition: &str) {
 /// The faults that `make test` leaves out, because they are rare, or only vary the remedy of another row.
 #[rustfmt::skip]
 pub static SLOW_FAULTS: &[Fault] = &[
+    Fault {
+        name: "FIPS mode that stays", inject: enter_fips_mode, repair: switch_to_corosync,
+        shown: ("fips", &[3]), words: "not FIPS-validated", ..RESTART
+    },
     Fault {
         name: "MTU black hole that stays, knet_mtu", config: || one_link().totem("knet_mtu: 1500"), words: "totem.knet_mtu",
         repair: |scene| { scene.change_all(one_link()); scene.reload().expect_success(); scene.reload_on(3).expect_success(); },

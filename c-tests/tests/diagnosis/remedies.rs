@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use c_tests::stage;
 
-use self::Test::{By, Elsewhere, NotInStatus, Untested};
+use self::Test::{By, Elsewhere, InCore, NotInStatus, Untested};
 use crate::faults::{FAULTS, SLOW_FAULTS};
 use crate::{changes, quorum, waits};
 
@@ -18,6 +18,9 @@ enum Test {
     By(&'static str),
     /// A test in this file of `c-tests/tests` follows it, and quotes it.
     Elsewhere(&'static str),
+    /// A test in this file of `core/src/node/tests` follows it, and quotes it. It runs the core's nodes on a simulated
+    /// network, because the test programs cannot bring a daemon into that situation.
+    InCore(&'static str),
     /// Only the log and the statistics have it. Status shows the fault with another remedy.
     NotInStatus,
     /// No test follows it yet, for this reason.
@@ -37,7 +40,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("Set quorum.expected_votes to", By("expected_votes too high")),
     ("repair the problem below that holds up the ring", By("start with a silent device")),
     ("the wait ends by itself", By("restart of a majority")),
-    ("a restarted node first checks whether the other half", Untested("the wait lasts at most a second")),
+    ("a restarted node first checks whether the other half", By("start of one half")),
     ("Install and start corosync-qdevice", By("device not registered")),
     ("Check that corosync-qdevice is running", By("device crashed")),
     ("It votes for another partition", By("device without its server")),
@@ -49,7 +52,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("It may use another address", By("start with another address")),
     ("If it is gone for good", By("node gone without a nodelist")),
     ("Check the firewalls and routes on that path", By("pair cut, knet")),
-    ("the node rejoins when the loss ends", Untested("it needs loss that keeps a node out while its pings pass")),
+    ("the node rejoins when the loss ends", Untested("only a member that runs release 0.3.0 reports loss without a link")),
     ("It is stopped, starved of CPU", By("frozen")),
     ("evensong history shows the cause", By("stall budget")),
     ("This is normal for some seconds", By("pair cut, udpu")),
@@ -58,7 +61,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("Read the log and evensong history there", By("crash")),
     ("Check for packet loss, a flapping link or overload there", By("stall budget")),
     ("To bring it back, run: ", Elsewhere("programmers/sandbox.rs")),
-    ("To let it continue", Untested("the pause of a sandbox also silences the sentinel")),
+    ("To let it continue", Elsewhere("programmers/sandbox.rs")),
     ("After a split, run", Elsewhere("programmers/sandbox.rs")),
 
     // Links.
@@ -85,7 +88,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("Repair the path MTU, or lower", By("MTU black hole that stays, udpu")),
     ("First check that multicast works", By("multicast blocked")),
     ("totem.knet_mtu may exceed the path MTU", By("MTU black hole that stays, knet_mtu")),
-    ("Check the links for packet loss, and the MTU", Untested("knet adapts to a smaller MTU before the ring fails")),
+    ("Check the links for packet loss, and the MTU", By("medium packets lost, knet")),
 
     // Configuration.
     ("Repair that before the next restart", By("syntax error")),
@@ -100,7 +103,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("then restart the daemons whose file has changed", By("quorum option")),
     ("on all nodes, then run corosync-cfgtool -R", By("different token")),
     ("Run chmod o-rw", By("key open to all")),
-    ("Use corosync where validated", Untested("the row \"FIPS mode\" ends that mode instead")),
+    ("Use corosync where validated", By("FIPS mode that stays")),
     ("Free space or repair the permissions", By("state directory full")),
 
     // Reloads.
@@ -130,7 +133,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("Check corosync-qdevice and its server", By("start with a silent device")),
     ("check the log and the quorum device there", By("start with a silent device")),
     ("check the daemons there, firewalls", By("member paused, classic")),
-    ("check unicast traffic between them", Untested("it needs a fault that passes joins but not the commit token")),
+    ("check unicast traffic between them", By("unicast blocked")),
     ("overload there; restarting its daemon", NotInStatus),
     ("overload here; restarting the daemon", NotInStatus),
     ("or raise totem.token", NotInStatus),
@@ -140,15 +143,15 @@ static REMEDIES: &[(&str, Test)] = &[
     ("Correct that key with corosync-cmapctl", By("invalid totem key")),
     ("List the keys with corosync-cmapctl", By("full map")),
     ("Delete the cmap keys below resources.process", By("too many resources")),
-    ("If the key comes from the configuration file", Untested("only the core's unit tests have such a key")),
-    ("Report this bug with the output", Untested("it needs a panic in a service")),
+    ("If the key comes from the configuration file", By("too many keys in the file")),
+    ("Report this bug with the output", InCore("cluster/panics.rs")),
     ("Raise the daemon's memory limit", Elsewhere("saf/memory.rs")),
-    ("Close or delete what is no longer needed", Untested("it needs SA Forum clients at their limits")),
-    ("check for a client that hangs in a large call", Untested("it needs SA Forum clients at their limits")),
-    ("Check whether those processes hang", Untested("it needs SA Forum clients at their limits")),
-    ("opens cpg connections without closing them", Untested("it needs a client with that many groups")),
+    ("Close or delete what is no longer needed", By("full checkpoints")),
+    ("check for a client that hangs in a large call", InCore("cluster/health.rs")),
+    ("Check whether those processes hang", By("subscriber hangs")),
+    ("opens cpg connections without closing them", InCore("cluster/health.rs")),
     ("the other nodes show its earlier findings", Untested("the daemon shortens its summary to fit")),
-    ("enable crypto_hash to detect damage", Untested("it needs a member that sends malformed messages")),
+    ("enable crypto_hash to detect damage", By("damage in transit")),
 ];
 
 /// Asserts that the row or case `name` has been `shown` each remedy that it is listed for.
@@ -221,6 +224,11 @@ fn every_remedy_in_the_source_is_listed() {
     assert!(unlisted.is_empty(), "write a test that follows each of these, and list it: {unlisted:#?}");
 }
 
+fn assert_quotes(directory: &str, file: &str, words: &str) {
+    let text = std::fs::read_to_string(stage::root().join(directory).join(file)).expect(file);
+    assert!(text.contains(words), "{file} does not quote {words:?}");
+}
+
 #[test]
 fn every_listed_test_exists() {
     let faults = FAULTS.iter().chain(SLOW_FAULTS).map(|fault| fault.name);
@@ -229,10 +237,8 @@ fn every_listed_test_exists() {
     for (words, test) in REMEDIES {
         match test {
             By(name) => assert_eq!(names.iter().filter(|other| *other == name).count(), 1, "{name}"),
-            Elsewhere(file) => {
-                let text = std::fs::read_to_string(stage::root().join("c-tests/tests").join(file)).expect(file);
-                assert!(text.contains(words), "{file} does not quote {words:?}");
-            }
+            Elsewhere(file) => assert_quotes("c-tests/tests", file, words),
+            InCore(file) => assert_quotes("core/src/node/tests", file, words),
             NotInStatus => {}
             Untested(reason) => println!("No test follows {words:?}: {reason}"),
         }

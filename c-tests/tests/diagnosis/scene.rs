@@ -180,11 +180,12 @@ impl Scene {
         self.lab.node(node).shell(self.advised_command(program))
     }
 
-    /// Waits until no running node lists a problem.
+    /// Waits until no node that runs evensong lists a problem.
     #[track_caller]
     pub fn await_health(&self, when: &str) {
         let mut nodes = self.numbers();
         nodes.retain(|node| self.lab.node(*node).is_running());
+        nodes.retain(|node| self.lab.node(*node).engine() == Some(Evensong));
         assert!(!nodes.is_empty(), "no daemon runs {when}\n{}", self.lab.log_tails());
         self.await_ok(&format!("health {when}"), |scene| {
             let problems = scene.problems(&nodes, false);

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use c_tests::{stage, Program, Running};
-use nix::sys::signal::{killpg, Signal};
+use nix::sys::signal::{kill, killpg, Signal};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
@@ -112,6 +112,29 @@ fn an_ordinary_user_runs_kills_restarts_and_pauses_nodes() {
     assert_eq!(fs::read_dir(host.0.path().join("tmp")).expect("a directory").count(), 0);
     sandbox.finish().expect_success();
     host.expect_nothing_left();
+}
+
+/// Unlike `pause`, a signal from elsewhere leaves the node's sentinel in contact with the other nodes.
+#[test]
+fn a_daemon_that_a_signal_has_stopped_is_resumed_as_advised() {
+    let host = Host::new();
+    let mut sandbox = host.sandbox("").spawn();
+    let line = sandbox.expect_line("  node 3");
+    sandbox.expect_line("Ctrl-C");
+    let (_, directory) = line.split_once("EVENSONG_RUN_DIR=").expect("the node's directory");
+    let ending = format!("\0-c\0{directory}/corosync.conf\0");
+    let is_its_daemon = |pid: &i32| {
+        let arguments = fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        arguments.ends_with(&ending)
+    };
+    let processes = fs::read_dir("/proc").expect("a directory").flatten();
+    let mut pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let daemon = pids.find(is_its_daemon).expect("the daemon of node 3");
+    kill(Pid::from_raw(daemon), Signal::SIGSTOP).expect("the daemon exists");
+    host.await_output("run 1 evensong status", "To let it continue, run: evensong sandbox resume 3");
+    host.expect("resume 3", 0, "[1, 2, 3]");
+    host.await_output("run 1 evensong status", "3 of 3 nodes online");
+    assert!(!host.output("run 1 evensong status").1.contains("To let it continue"));
 }
 
 #[test]
