@@ -151,6 +151,29 @@ fn file(path: &Path, place: &Place, problems: &mut Problems) -> Grants {
     grants
 }
 
+fn look_up_user(name: &str) -> nix::Result<Option<u32>> {
+    match User::from_name(name)? {
+        Some(user) => Ok(Some(user.uid.as_raw())),
+        None => confirm_unknown("/etc/passwd"),
+    }
+}
+
+fn look_up_group(name: &str) -> nix::Result<Option<u32>> {
+    match Group::from_name(name)? {
+        Some(group) => Ok(Some(group.gid.as_raw())),
+        None => confirm_unknown("/etc/group"),
+    }
+}
+
+/// Fails if the local `database` cannot be opened. The C library reports only the answer of the last name service that
+/// it has asked. With `passwd: files systemd`, a failure to read the file therefore looks like an unknown name.
+fn confirm_unknown(database: &str) -> nix::Result<Option<u32>> {
+    match std::fs::File::open(database) {
+        Ok(_) => Ok(None),
+        Err(error) => Err(error.raw_os_error().map_or(Errno::EIO, Errno::from_raw)),
+    }
+}
+
 /// Adds a user or group. Other keys and empty values are skipped, because earlier checks have reported them.
 fn grant(grants: &mut Grants, entry: &Entry, problems: &mut Problems) {
     let value = entry.value.as_str();
@@ -159,14 +182,14 @@ fn grant(grants: &mut Grants, entry: &Entry, problems: &mut Problems) {
         return;
     }
     let (ids, what, look_up): (_, _, LookUp) = match entry.key.as_str() {
-        "uid" => (&mut grants.access.users, "user", |name| Ok(User::from_name(name)?.map(|user| user.uid.as_raw()))),
-        "gid" => (&mut grants.access.groups, "group", |name| Ok(Group::from_name(name)?.map(|it| it.gid.as_raw()))),
+        "uid" => (&mut grants.access.users, "user", look_up_user),
+        "gid" => (&mut grants.access.groups, "group", look_up_group),
         _ => return,
     };
     let key = format!("uidgid.{}", entry.key);
     let id = match value.parse().map_or_else(|_| look_up(value), |number| Ok(Some(number))) {
         Ok(id) => id,
-        // Some name services report an unknown name with these errors; see getpwnam(3).
+        // Some name services report an unknown name with these errors; see getpwnam(3). A host may also lack the file.
         Err(Errno::ENOENT | Errno::ESRCH) => None,
         Err(errno) => {
             grants.is_incomplete = true;

@@ -58,6 +58,12 @@ fn a_broken_link_in_uidgid_d_is_only_reported() {
 #[test]
 fn a_failed_lookup_is_not_an_unknown_user() {
     let load = || with("logging {", "uidgid {\nuid: no-such-user\n}\nlogging {");
+    let load_group = || with("logging {", "uidgid {\ngid: no-such-group\n}\nlogging {");
+    // The first unknown name loads the further name services, whose answers can hide a failure from then on.
+    rejected(&load(), &["14: error", "unknown user"]);
+    rejected(&load_group(), &["14: error", "unknown group"]);
+    let outcome = failing(&[libc::SYS_openat], Errno::EMFILE, load_group);
+    rejected(&outcome, &["14: error", "cannot look up the group", "Too many open files"]);
     let outcome = failing(&[libc::SYS_openat], Errno::EMFILE, load);
     rejected(&outcome, &["14: error", "cannot look up the user", "Too many open files"]);
 
