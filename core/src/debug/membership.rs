@@ -204,8 +204,10 @@ pub enum ContactEvent {
         answered: Span,
         removal: Span,
     },
+    /// The member's sentinel reports a hang, so the stall limit applies instead of the failure timeout.
     Hangs {
         answered: Span,
+        stall_limit: Span,
     },
     Answers,
     Rejects(Vec<NodeId>),
@@ -224,7 +226,8 @@ impl ContactEvent {
         match self {
             ContactEvent::Silent { answered, removal } => write!(
                 out,
-                "Node {node} has not answered for {}, and no status of it arrives; it is due for removal in {}",
+                "Node {node} has not answered for {}, and no status of it arrives; unless its sentinel reports a hang, \
+                 it is due for removal in {}",
                 ms(*answered),
                 ms(*removal)
             ),
@@ -235,11 +238,12 @@ impl ContactEvent {
                 ms(*answered),
                 ms(*removal)
             ),
-            ContactEvent::Hangs { answered } => write!(
+            ContactEvent::Hangs { answered, stall_limit } => write!(
                 out,
                 "Node {node} has not answered for {}, and its sentinel reports that the daemon hangs while its host \
-                 runs",
-                ms(*answered)
+                 runs; it is not removed for its silence, but once it has stalled the ring for {}",
+                ms(*answered),
+                ms(*stall_limit)
             ),
             ContactEvent::Answers => write!(out, "Node {node} answers again"),
             ContactEvent::Rejects(others) => write!(out, "Node {node} reports that it has rejected {}", nodes(others)),

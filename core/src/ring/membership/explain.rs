@@ -194,7 +194,7 @@ impl Membership {
 
             let mut events = Vec::new();
             if condition.response != before.response && member.rejected.is_none() {
-                events.push(self.response_event(condition.response, node, member, now));
+                events.push(self.response_event(condition.response, node, member, terms, now));
             }
             if condition.rejects != before.rejects && !condition.rejects.is_empty() {
                 events.push(ContactEvent::Rejects(condition.rejects.clone()));
@@ -241,14 +241,21 @@ impl Membership {
         }
     }
 
-    fn response_event(&self, response: Response, node: NodeId, member: &Member, now: Instant) -> ContactEvent {
+    fn response_event(
+        &self,
+        response: Response,
+        node: NodeId,
+        member: &Member,
+        terms: Terms,
+        now: Instant,
+    ) -> ContactEvent {
         let answered = now.since(member.responses.answered());
         let removal = self.monitor.leases.silent_at(node, member).since(now);
         match response {
             Response::Answers => ContactEvent::Answers,
             Response::Silent => ContactEvent::Silent { answered, removal },
             Response::Deaf => ContactEvent::Deaf { answered, removal },
-            Response::Hangs => ContactEvent::Hangs { answered },
+            Response::Hangs => ContactEvent::Hangs { answered, stall_limit: terms.stall_limit },
         }
     }
 

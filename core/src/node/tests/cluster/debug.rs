@@ -1,7 +1,7 @@
 //! The events of the debug log: what they say about each kind of incident, and that they change nothing else.
 
 use super::*;
-use crate::debug::{Topic, Topics};
+use crate::debug::{ContactEvent, Topic, Topics};
 use crate::input::ReaderLevel;
 use crate::wire::status::StatusFrame;
 
@@ -105,7 +105,7 @@ fn a_cut_shows_the_silence_the_promises_and_the_rejection_on_both_sides() {
     cluster.cut = vec![(1, 3), (2, 3)];
     cluster.run(10_000);
     let patterns = [
-        "Node 3 has not answered for*no status of it arrives; it is due for removal in",
+        "Node 3 has not answered for*no status of it arrives; unless*it is due for removal in",
         "The promise of node 3 has expired",
         "Rejected node 3: ",
         "OPERATIONAL state*of nodes 1 2. *because this node has rejected node 3",
@@ -133,6 +133,43 @@ fn a_one_way_cut_shows_its_direction() {
     let blames_wrong_direction =
         |(id, event): &(u32, DebugEvent)| *id == 3 && event.to_string().contains("own statuses arrive");
     assert!(!cluster.explained.iter().any(blames_wrong_direction));
+}
+
+#[test]
+fn a_hung_daemon_is_removed_when_the_log_has_said() {
+    let mut cluster = settled();
+    for id in ALL {
+        let mut config = cluster.nodes[&id].config().clone();
+        config.totem.failure.as_mut().expect("fast membership").timeout = Span::from_millis(3000);
+        cluster.feed(id, Input::Reconfigure(Box::new(config)));
+    }
+    cluster.run(10_000);
+    assert_eq!(cluster.nodes[&1].failure_timeout(), Some(Span::from_millis(3000)));
+    cluster.explained.clear();
+
+    cluster.nodes.remove(&3);
+    let stalled = cluster.sentinels[&3].stalled.clone();
+    // The silence is noticed before the sentinel's first report.
+    let mut hung_ms = 1500;
+    cluster.run(hung_ms);
+    while cluster.members(1).contains(&3) {
+        report_of_sentinel(&mut cluster, &stalled);
+        cluster.run(200);
+        hung_ms += 200;
+        assert!(hung_ms < 60_000, "node 3 is never removed");
+    }
+    let patterns = [
+        "Node 3 has not answered*unless its sentinel reports a hang, it is due for removal in",
+        "Node 3 has not answered*the daemon hangs*not removed for its silence, but once it has stalled the ring for",
+        "Rejected node 3",
+    ];
+    assert_explains(&cluster, 1, &patterns);
+    let announced = cluster.explained.iter().find_map(|(_, event)| match event {
+        DebugEvent::Contact(_, ContactEvent::Hangs { stall_limit, .. }) => Some(stall_limit.as_millis()),
+        _ => None,
+    });
+    let announced = announced.expect("the hang is logged");
+    assert!((announced - 500..announced + 1500).contains(&hung_ms), "{hung_ms} ms instead of {announced} ms");
 }
 
 #[test]
