@@ -33,6 +33,8 @@ struct Alarm {
 /// The state of the ring that `Alarms::update` needs in addition to the problems.
 #[derive(Clone, Copy, Debug)]
 pub struct Circumstances<'a> {
+    /// The members of the ring.
+    pub members: &'a [u32],
     /// The nodes that are expected but are not members.
     pub absent: &'a [u32],
     /// When a token last showed that all members had every frame, or had received more than before.
@@ -46,6 +48,16 @@ pub struct Alarms {
     current: BTreeMap<(Kind, Option<u8>, Vec<u32>), Alarm>,
     /// For each absent node: when its absence began, and the cause that was last reported.
     absences: BTreeMap<u32, (Instant, Option<Problem>)>,
+    /// The members at the last update.
+    members: Vec<u32>,
+}
+
+/// Why a problem is no longer listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Ending {
+    Ended,
+    /// A node that it concerns has left the ring. The fault may last, and may be the reason for that.
+    NodeLeft,
 }
 
 impl Alarms {
@@ -53,7 +65,7 @@ impl Alarms {
     pub fn update(
         &mut self,
         problems: &[Problem],
-        Circumstances { absent, progress, now }: Circumstances<'_>,
+        Circumstances { members, absent, progress, now }: Circumstances<'_>,
     ) -> Vec<Record> {
         let (mut before, mut raised) = (std::mem::take(&mut self.current), Vec::new());
         for problem in problems {
@@ -71,8 +83,31 @@ impl Alarms {
         // A problem that explains an absence ends with that absence, not when its diagnosis changes.
         let mut ended = Vec::from_iter(ended.filter(|(_, problem)| problem.absent.is_empty()));
         ended.extend(self.follow_absences(absent, &raised, now));
-        let resolved = ended.iter().map(|(began, problem)| resolve(problem, now - *began));
-        resolved.chain(raised.into_iter().map(raise)).collect()
+        let mut records = Vec::new();
+        for (began, problem) in &ended {
+            records.push(resolve(problem, self.ending(problem, members), now - *began));
+        }
+        records.extend(raised.into_iter().map(raise));
+        self.members = members.to_vec();
+        records
+    }
+
+    /// Why `problem` is no longer listed on a ring of these `members`.
+    fn ending(&self, problem: &Problem, members: &[u32]) -> Ending {
+        // These two sorts of problems are followed whichever nodes are members.
+        if !problem.absent.is_empty() || RING_WIDE.contains(&problem.kind) {
+            return Ending::Ended;
+        }
+        let is_outside = |node: &u32| !members.contains(node);
+        let names_former_member = problem.nodes.iter().any(is_outside);
+        // The problem of a link may name only the end that has stayed.
+        let is_between_nodes = problem.link.is_some() && problem.kind != Kind::LocalLink;
+        let has_lost_member = self.members.iter().any(is_outside);
+        if names_former_member || (is_between_nodes && has_lost_member) {
+            Ending::NodeLeft
+        } else {
+            Ending::Ended
+        }
     }
 
     /// Updates `absences`, and returns the start time and last cause of each absence that has ended.
@@ -103,11 +138,20 @@ fn raise(problem: &Problem) -> Record {
     record(event::PROBLEM, problem)
 }
 
-fn resolve(problem: &Problem, duration: Duration) -> Record {
+fn resolve(problem: &Problem, ending: Ending, duration: Duration) -> Record {
+    let (seconds, what) = (duration.as_secs(), &problem.what);
+    let mut record = record(event::RESOLVED, problem).lasting(duration);
+    let line = match ending {
+        Ending::Ended => format!("Ended after {seconds} s: {what}"),
+        Ending::NodeLeft => {
+            record.text = format!("No longer observed, because a node has left the ring: {what}");
+            format!("No longer observed after {seconds} s, because a node has left the ring: {what}")
+        }
+    };
     if is_logged_here(problem) {
-        log::notice!(Subsystem::Main, "Ended after {} s: {}", duration.as_secs(), problem.what);
+        log::notice!(Subsystem::Main, "{line}");
     }
-    record(event::RESOLVED, problem).lasting(duration)
+    record
 }
 
 /// Whether this module logs the problem. The core logs the three excluded kinds itself, with reminders.
@@ -134,7 +178,8 @@ mod tests {
                 absent: absent.to_vec(),
                 ..Problem::new(kind, nodes, "", Advice::passed_on(""))
             });
-            let circumstances = Circumstances { absent, progress: start, now: start + Duration::from_secs(second) };
+            let now = start + Duration::from_secs(second);
+            let circumstances = Circumstances { members: &[1, 2], absent, progress: start, now };
             for Record { event, cause, duration_ms, .. } in alarms.update(problem.as_slice(), circumstances) {
                 recorded.push(format!("{second} {event} {} {}", cause.unwrap_or_default(), duration_ms.unwrap_or(0)));
             }
@@ -149,6 +194,26 @@ mod tests {
         // The stall is noticed at second 2 and recorded at the next update. Its duration counts from
         // `Circumstances::progress`, which is second 0.
         assert_eq!(recorded, ["3 problem delivery 0", "17 resolved delivery 17000"]);
+    }
+
+    /// The text with which the problem of a link to the `blamed` nodes ends, on a ring that then has these `members`.
+    fn end_of_link_problem(blamed: &[u32], members: &[u32]) -> String {
+        let (mut alarms, start) = (Alarms::default(), Instant::now());
+        let down = Problem { link: Some(0), ..Problem::new(Kind::LinkDown, blamed, "Down", Advice::passed_on("")) };
+        let before = Circumstances { members: &[1, 2, 3], absent: &[], progress: start, now: start };
+        alarms.update(std::slice::from_ref(&down), before);
+        assert_eq!(alarms.update(&[down], Circumstances { now: start + GRACE, ..before }).len(), 1);
+        let mut records = alarms.update(&[], Circumstances { members, now: start + 2 * GRACE, ..before });
+        assert_eq!(records.len(), 1);
+        records.remove(0).text
+    }
+
+    #[test]
+    fn the_fault_of_a_link_is_not_said_to_end_when_a_node_at_its_end_is_removed() {
+        assert_eq!(end_of_link_problem(&[3], &[1, 2, 3]), "Down");
+        let hidden = "No longer observed, because a node has left the ring: Down";
+        assert_eq!(end_of_link_problem(&[3], &[1, 2]), hidden);
+        assert_eq!(end_of_link_problem(&[3], &[3]), hidden, "as seen by the removed node");
     }
 
     #[test]

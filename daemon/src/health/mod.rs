@@ -324,7 +324,8 @@ impl Health {
         // Without a nodelist, the expected nodes are known only from the problems.
         let expected = self.setup.layout.nodes.keys().chain(self.problems.iter().flat_map(|it| &it.absent));
         let absent = Vec::from_iter(BTreeSet::from_iter(expected.copied().filter(|it| !self.peers.is_member(*it))));
-        for record in self.alarms.update(&self.problems, Circumstances { absent: &absent, progress, now }) {
+        let circumstances = Circumstances { members: &self.peers.members, absent: &absent, progress, now };
+        for record in self.alarms.update(&self.problems, circumstances) {
             self.history.add(record);
         }
     }
