@@ -41,9 +41,11 @@ impl Guest {
         let _ = nix::sys::prctl::set_child_subreaper(true);
         signals.leave_interrupts_to_command();
         let earlier = Vec::from_iter(parents().into_iter().filter(|(_, of)| *of == getpid()).map(|(child, _)| child));
+        // The witness comes first. If it missed a Ctrl-C that has reached the command, the command would get a second.
+        let witness = start_witness().ok();
         let child = end_with_sandbox(&mut program, Signal::SIGTERM).spawn();
         let child = child.map_err(|error| not_run(&program, &error))?;
-        Ok(Guest { child, signals, witness: start_witness().ok(), earlier, was_interrupted: false, exited_at: None })
+        Ok(Guest { child, signals, witness, earlier, was_interrupted: false, exited_at: None })
     }
 
     /// Returns the command's exit status, as a shell reports it, once it has ended. It never blocks. `helpers` are the
