@@ -225,32 +225,40 @@ fn press_ctrl_c(sandbox: &Running) {
 /// A script that counts its interrupts, and needs its daemon for a second after the first.
 const ORDERLY: &str = "count=0; trap 'count=$((count + 1))' INT; echo started
     until [ $count != 0 ]; do sleep 0.05; done
-    for _ in $(seq 20); do sleep 0.05; done; evensong sandbox run 1 evensong metrics | grep -x 'evensong_up 1'
+    sleep 1; evensong sandbox run 1 evensong metrics --timeout 30 | grep -x 'evensong_up 1'
     echo $count interrupts; exit 7";
+
+fn interrupt_sandbox_alone(sandbox: &Running) {
+    kill(Pid::from_raw(sandbox.pid() as i32), Signal::SIGINT).expect("the sandbox exists");
+}
+
+/// Runs `ORDERLY` through `script`, interrupts it, and expects its whole output and this exit status.
+fn assert_orderly_end(script: &str, interrupt: fn(&Running), code: i32) {
+    let host = Host::new();
+    let mut sandbox = host.sandbox("--nodes 1 -- bash -c").arg(script).env("ORDERLY", ORDERLY).spawn();
+    sandbox.expect_line("started");
+    interrupt(&sandbox);
+    let done = sandbox.finish();
+    let expected = (Some(code), "started\nevensong_up 1\n1 interrupts\n");
+    assert_eq!((done.code(), &*done.stdout), expected, "{script}\n{}", done.stderr);
+    host.expect_nothing_left();
+}
 
 #[test]
 fn an_interrupted_command_gets_one_sigint_and_shuts_down_with_its_daemon() {
-    let host = Host::new();
-    let (to_sandbox_alone, from_terminal) = (false, true);
-    let cases = [
-        (r#"eval "$ORDERLY""#, from_terminal, 7),
-        (r#"eval "$ORDERLY""#, to_sandbox_alone, 7),
-        // The terminal does not reach a command in a process group of its own.
-        (r#"exec setsid bash -c "$ORDERLY""#, from_terminal, 7),
-        // This wrapper dies at once, and its child goes on.
-        (r#"env --default-signal=INT bash -c "$ORDERLY" & exec sleep 60"#, from_terminal, 130),
-    ];
-    for (script, is_from_terminal, code) in cases {
-        let mut sandbox = host.sandbox("--nodes 1 -- bash -c").arg(script).env("ORDERLY", ORDERLY).spawn();
-        sandbox.expect_line("started");
-        match is_from_terminal {
-            true => press_ctrl_c(&sandbox),
-            false => assert!(sandbox.signal(Signal::SIGINT)),
-        }
-        let done = sandbox.finish();
-        assert_eq!((done.code(), &*done.stdout), (Some(code), "started\nevensong_up 1\n1 interrupts\n"), "{script}");
-        host.expect_nothing_left();
-    }
+    assert_orderly_end(r#"eval "$ORDERLY""#, press_ctrl_c, 7);
+    assert_orderly_end(r#"eval "$ORDERLY""#, interrupt_sandbox_alone, 7);
+    // The terminal does not reach a command in a process group of its own.
+    assert_orderly_end(r#"exec setsid bash -c "$ORDERLY""#, press_ctrl_c, 7);
+}
+
+/// The sandbox gives such a child 5 s, and then ends it.
+#[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
+fn timed_the_child_of_a_wrapper_that_dies_on_ctrl_c_shuts_down_with_its_daemon() {
+    c_tests::timed(Duration::from_secs(1), || {
+        assert_orderly_end(r#"env --default-signal=INT bash -c "$ORDERLY" & exec sleep 60"#, press_ctrl_c, 130);
+    });
 }
 
 #[test]
