@@ -67,7 +67,8 @@ workarounds=()
 # qemu-user has no seccomp filters, with which these tests make system calls fail.
 skip=(--skip a_container_that_refuses_the_call --skip checking_the_local_address_needs_no_descriptor
 	--skip a_default_file_that_cannot_be_examined --skip a_failed_listing_of_the_interfaces
-	--skip a_failed_lookup_is_not_an_unknown_user --skip a_lookup_that_gets_no_thread)
+	--skip a_failed_lookup_is_not_an_unknown_user --skip a_lookup_that_gets_no_thread
+	--skip a_state_directory_that_is_set_ends)
 # qemu-user rejects the socket options IPV6_DONTFRAG and IP_MULTICAST_IF.
 skip+=(--skip ipv6_works_the_same --skip multicast_reaches_the_group)
 skip+=(--skip status_frames_reach_non_members_by_multicast)

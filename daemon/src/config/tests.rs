@@ -7,6 +7,7 @@ mod hints;
 mod knet;
 mod legacy;
 mod meaning;
+mod warnings;
 
 use std::net::IpAddr;
 use std::path::Path;

@@ -8,7 +8,7 @@ use super::*;
 use crate::sys::refuse::refuse;
 
 /// Runs `work` in a thread in which each of the system `calls` fails.
-fn failing<T: Send>(calls: &[libc::c_long], errno: Errno, work: impl FnOnce() -> T + Send) -> T {
+pub fn failing<T: Send>(calls: &[libc::c_long], errno: Errno, work: impl FnOnce() -> T + Send) -> T {
     let refused = || {
         calls.iter().for_each(|call| refuse(*call, errno));
         work()
