@@ -1,6 +1,6 @@
 //! The list of all remedies that `evensong status` gives, and that a reload gives for a change that it cannot apply.
 //! Each names the test that follows it. The hints for mistakes in a file are followed in the daemon's own tests
-//! (`config/tests/hints.rs`).
+//! (`config/tests/hints.rs` and `warnings.rs`).
 //!
 //! Two checks keep the list true. The test here finds the remedies in the source, and fails for one that is not listed.
 //! And a row of `faults.rs` or a case fails unless it has been shown each remedy that names it.
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use c_tests::stage;
 
-use self::Test::{By, Elsewhere, InCore, NotInStatus, Untested};
+use self::Test::{By, Elsewhere, InCore, InDiagnosis, NotInStatus};
 use crate::faults::{FAULTS, SLOW_FAULTS};
 use crate::{changes, quorum, waits};
 
@@ -21,10 +21,11 @@ enum Test {
     /// A test in this file of `core/src/node/tests` follows it, and quotes it. It runs the core's nodes on a simulated
     /// network, because the test programs cannot bring a daemon into that situation.
     InCore(&'static str),
+    /// A test in `daemon/src/health/diagnosis/tests.rs` follows it, and quotes it. It writes the summaries itself,
+    /// because only a member of another release sends them.
+    InDiagnosis,
     /// Only the log and the statistics have it. Status shows the fault with another remedy.
     NotInStatus,
-    /// No test follows it yet, for this reason.
-    Untested(&'static str),
 }
 
 /// Each remedy is identified by words that no other has, or by its whole text.
@@ -52,7 +53,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("It may use another address", By("start with another address")),
     ("If it is gone for good", By("node gone without a nodelist")),
     ("Check the firewalls and routes on that path", By("pair cut, knet")),
-    ("the node rejoins when the loss ends", Untested("only a member that runs release 0.3.0 reports loss without a link")),
+    ("the node rejoins when the loss ends", InDiagnosis),
     ("It is stopped, starved of CPU", By("frozen")),
     ("evensong history shows the cause", By("stall budget")),
     ("This is normal for some seconds", By("pair cut, udpu")),
@@ -124,7 +125,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("Check whether that process hangs", By("client blocks its group")),
     ("No action is needed if it catches up", By("client hangs")),
     ("Look for a program that leaks connections", By("too many clients")),
-    ("Run evensong status there", Untested("only a later release reports an unknown kind")),
+    ("Run evensong status there", InDiagnosis),
 
     // A ring that waits.
     ("A member has failed, is paused", By("member paused, classic")),
@@ -150,7 +151,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("check for a client that hangs in a large call", InCore("cluster/health.rs")),
     ("Check whether those processes hang", By("subscriber hangs")),
     ("opens cpg connections without closing them", InCore("cluster/health.rs")),
-    ("the other nodes show its earlier findings", Untested("the daemon shortens its summary to fit")),
+    ("the other nodes show its earlier findings", InCore("cluster/health.rs")),
     ("enable crypto_hash to detect damage", By("damage in transit")),
 ];
 
@@ -239,8 +240,8 @@ fn every_listed_test_exists() {
             By(name) => assert_eq!(names.iter().filter(|other| *other == name).count(), 1, "{name}"),
             Elsewhere(file) => assert_quotes("c-tests/tests", file, words),
             InCore(file) => assert_quotes("core/src/node/tests", file, words),
+            InDiagnosis => assert_quotes("daemon/src/health/diagnosis", "tests.rs", words),
             NotInStatus => {}
-            Untested(reason) => println!("No test follows {words:?}: {reason}"),
         }
     }
 }

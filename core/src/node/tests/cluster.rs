@@ -12,6 +12,7 @@ use super::*;
 use crate::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
 use crate::debug::DebugEvent;
 use crate::node::tests::name;
+use crate::observation::Observation;
 use crate::output::SentinelOrders;
 use crate::run::Run;
 use crate::time::Span;
@@ -76,6 +77,8 @@ struct Cluster {
     transcript: Option<Vec<(Instant, u32, u32, Bytes)>>,
     /// The latest instructions of each node for its sentinel.
     sentinels: BTreeMap<u32, SentinelOrders>,
+    /// The latest health summary that a node has received from another, by receiver and sender.
+    summaries: BTreeMap<(u32, u32), Vec<u8>>,
     /// The payload of the latest request.
     submitted: Vec<u8>,
 }
@@ -111,6 +114,7 @@ impl Cluster {
             explained: Vec::new(),
             transcript: None,
             sentinels: BTreeMap::new(),
+            summaries: BTreeMap::new(),
             submitted: Vec::new(),
         };
         for id in ids {
@@ -186,6 +190,11 @@ impl Cluster {
                 Output::EvsConfchg { change, .. } => {
                     let kind = if change.transitional { "transitional" } else { "regular" };
                     seen.push(format!("{kind} {}", change.members.len()));
+                }
+                Output::Observed(observation) => {
+                    if let Observation::Summary(from, summary) = *observation {
+                        self.summaries.insert((id, from.0), summary);
+                    }
                 }
                 Output::ControlEvent { event, .. } => {
                     if let ControlEvent::Votequorum(votequorum::Event::Nodes { ring, .. }) = *event {

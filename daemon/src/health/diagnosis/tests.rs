@@ -210,6 +210,42 @@ fn early_in_a_rollout_the_unapplied_files_explain_the_difference() {
     assert_eq!(kinds(["totem.token", "nodelist"]), [FileChanged, FileChanged, SettingsDiffer]);
 }
 
+/// The summary of a member of another release, which has these findings in JSON.
+fn received(findings: &str) -> Summary {
+    Summary::decode(format!(r#"{{"ring":0,"findings":[{findings}]}}"#).as_bytes()).expect("a valid summary")
+}
+
+/// Only release 0.3.0 reports loss without a link.
+#[test]
+fn a_node_that_an_earlier_release_keeps_out_for_loss_is_listed_until_it_rejoins() {
+    let heard = r#"{"kind":"heard","peers":[3]}"#;
+    let during = [received(heard), received(&format!(r#"{heard},{{"kind":"lossy","peers":[3]}}"#))];
+    let problems = diagnose_summaries(&layout(3), &during);
+    let [lossy] = &problems[..] else { panic!("{problems:#?}") };
+    assert_eq!((lossy.kind, &lossy.nodes[..]), (Lossy, &[3][..]));
+    assert!(lossy.advice.contains("the node rejoins when the loss ends"), "{lossy:?}");
+
+    // After the repair, that member withdraws its finding, and then admits the node.
+    let repaired = diagnose_summaries(&layout(3), &[received(heard), received(heard)]);
+    assert!(repaired.iter().map(|problem| problem.kind).eq([Apart]), "{repaired:#?}");
+    assert_eq!(diagnose_summaries(&layout(3), &[received(""), received(""), received("")]), []);
+}
+
+/// `exposed_key` stands in for a kind that only node 2 knows.
+#[test]
+fn a_problem_of_a_later_release_leads_to_the_node_that_has_its_remedy() {
+    let finding = r#"{"kind":"exposed_key","detail":"the key is open to all"}"#;
+    let on_earlier = [received(""), received(&finding.replace("exposed_key", "not_known_yet"))];
+    let problems = diagnose_summaries(&layout(2), &on_earlier);
+    let [unknown] = &problems[..] else { panic!("{problems:#?}") };
+    assert_eq!((unknown.kind, &unknown.nodes[..], &*unknown.advice), (Other, &[2][..], "Run evensong status there"));
+    assert!(unknown.what.ends_with("the key is open to all"), "{unknown:?}");
+
+    let there = diagnose_summaries(&layout(2), &[received(""), received(finding)]);
+    assert!(there.len() == 1 && there[0].advice.starts_with("Run chmod"), "{there:#?}");
+    assert_eq!(diagnose_summaries(&layout(2), &[received(""), received("")]), []);
+}
+
 #[test]
 fn any_findings_of_a_peer_give_bounded_printable_text() {
     // The variants of `Kind` are read from the source text, so that new ones are tested too.

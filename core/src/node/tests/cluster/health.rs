@@ -195,13 +195,23 @@ fn a_node_that_is_left_alone_waits_for_no_token() {
 }
 
 #[test]
-fn a_summary_that_is_too_large_to_send_is_reported() {
+fn a_summary_that_is_too_large_to_send_is_reported_on_its_own_node_until_it_fits() {
     let mut cluster = formed();
-    for (bytes, reports) in [(20_000, 1), (100, 0)] {
-        cluster.feed(1, Input::Summary(vec![b'a'; bytes]));
-        let services = health(&mut cluster).services;
-        assert_eq!(services.iter().filter(|it| it.what.contains("summary has 20000 bytes")).count(), reports);
-    }
+    let mut publish = |summary: &[u8]| {
+        cluster.feed(1, Input::Summary(summary.to_vec()));
+        cluster.run(1000);
+        (health(&mut cluster).services, cluster.summaries[&(2, 1)].clone())
+    };
+    assert_eq!(publish(b"{earlier}"), (Vec::new(), b"{earlier}".to_vec()));
+
+    let (services, seen_by_other) = publish(&[b'a'; 20_000]);
+    let [too_large] = &services[..] else { panic!("{services:?}") };
+    assert!(too_large.what.contains("summary has 20000 bytes"), "{too_large:?}");
+    assert!(too_large.advice.contains("the other nodes show its earlier findings"), "{too_large:?}");
+    assert_eq!(seen_by_other, b"{earlier}");
+
+    // The operator repairs what this node's own status shows, which shortens the summary.
+    assert_eq!(publish(b"{repaired}"), (Vec::new(), b"{repaired}".to_vec()));
 }
 
 /// Only corosync admits that many clients.
