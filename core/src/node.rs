@@ -609,7 +609,7 @@ impl Node {
     fn on_config(&mut self, change: &Arc<TotemConfchg>) {
         self.flow.on_config(change);
         self.flow.explain(&mut self.multicast.environment(&mut self.shared));
-        self.multicast.cpg.on_config(change);
+        self.multicast.cpg.on_config(change, &mut self.shared.outputs);
         self.multicast.evs.on_config(change, &mut self.shared.outputs);
         if change.transitional {
             self.sync.abort(&mut self.shared);

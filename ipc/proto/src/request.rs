@@ -76,6 +76,13 @@ pub const ARGS_MAX: u32 = super::layout::MAX_BODY;
 /// Flag of a `CPG_JOIN`: the group can do without this client, so one that stops reading is disconnected early instead
 /// of blocking the senders. Only native clients can set it, and daemons up to 0.3.0 ignore it.
 pub const JOIN_EXPENDABLE: u32 = 1 << 16;
+/// Flag of a `CPG_JOIN`: the client also gets each transitional configuration as a `CPG_TOTEM_CONFCHG`. Only messages
+/// between that event and the next regular configuration can follow a message that the client has missed. The initial
+/// configuration is sent twice, first as a transitional one. Daemons up to 0.6.0 ignore the flag, and the client
+/// recognizes them by that.
+pub const JOIN_TRANSITIONAL: u32 = 1 << 17;
+/// The flags of a `CPG_JOIN` that only native clients can set.
+pub const JOIN_NATIVE_FLAGS: u32 = JOIN_EXPENDABLE | JOIN_TRANSITIONAL;
 
 /// Flag of a `CPG_MCAST` whose message is in the client's zero-copy area.
 pub const LENT: u16 = 0x100;

@@ -55,6 +55,19 @@ fn items(bench: &mut Bench, kind: IterationKind, group: &str) -> Vec<(String, u3
 }
 
 #[test]
+fn a_client_that_asks_for_transitional_configurations_gets_one_before_its_initial_ring() {
+    both(|bench| {
+        let flags = 1 | evensong_proto::request::JOIN_TRANSITIONAL;
+        let seen = bench.ask(1, Request::CpgJoin { pid: 10, group: name("A"), flags });
+        let rings = seen.iter().filter_map(|Seen(output, _)| match output {
+            Output::CpgTotemConfchg { change, .. } => Some(change.transitional),
+            _ => None,
+        });
+        assert_eq!(Vec::from_iter(rings), [true, false]);
+    });
+}
+
+#[test]
 fn the_join_reply_precedes_the_confchg() {
     both(|bench| {
         assert_eq!(bench.leave(1, 10, "A"), [reply(1, Status::NotExist)]);

@@ -47,8 +47,9 @@ impl Change {
 const JOINLIST_MAX: usize = 4096;
 
 impl Cpg {
-    /// Records a configuration change. It takes effect in [`Cpg::activate`].
-    pub fn on_config(&mut self, change: &Arc<TotemConfchg>) {
+    /// Records a configuration change. It takes effect in [`Cpg::activate`], but the clients that have asked for
+    /// transitional configurations get those at once, ahead of the messages that are delivered in them.
+    pub fn on_config(&mut self, change: &Arc<TotemConfchg>, outputs: &mut VecDeque<Output>) {
         self.change.reported.clear();
         self.change.gone.clear();
         if change.transitional {
@@ -57,6 +58,11 @@ impl Cpg {
                 Some(survivors) => survivors.into_iter().filter(stays).collect(),
                 None => change.members.clone(),
             });
+            for (client, state) in self.clients.iter() {
+                if state.wants_transitional && !state.finalized {
+                    outputs.push_back(Output::CpgTotemConfchg { to: client, change: Arc::clone(change) });
+                }
+            }
         } else {
             self.change.config = Arc::clone(change);
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{ClientId, NodeId};
-use evensong_proto::{CpgConfchg, CpgMember, Part, Payload};
+use evensong_proto::{CpgConfchg, CpgMember, Part, Payload, TotemConfchg};
 
 use super::{listed, Cpg, State, REASON_JOIN, REASON_UNDEFINED};
 use crate::debug::{DebugEvent, GroupEvent, Topic};
@@ -202,6 +202,10 @@ impl Cpg {
             if state.initial_due && !joins {
                 state.initial_due = false;
                 self.initial_due -= 1;
+                if state.wants_transitional {
+                    let change = Arc::new(TotemConfchg { transitional: true, ..TotemConfchg::clone(&self.config) });
+                    outputs.push_back(Output::CpgTotemConfchg { to, change });
+                }
                 outputs.push_back(Output::CpgTotemConfchg { to, change: Arc::clone(&self.config) });
             }
         }

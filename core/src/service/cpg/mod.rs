@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{ClientId, GroupName, NodeId, RingId};
-use evensong_proto::request::JOIN_EXPENDABLE;
+use evensong_proto::request::{JOIN_EXPENDABLE, JOIN_TRANSITIONAL};
 use evensong_proto::{CpgMember, IterationKind, Part, Status, TotemConfchg};
 
 pub use self::deliver::Piece;
@@ -67,6 +67,8 @@ struct Client {
     finalized: bool,
     /// Whether the client has joined with [`JOIN_EXPENDABLE`].
     is_expendable: bool,
+    /// Whether the client has joined with [`JOIN_TRANSITIONAL`].
+    wants_transitional: bool,
     /// For a finalized client, the leave message to send when its connection closes.
     leave_on_close: Option<Message>,
     /// Whether the client has asked for the initial totem configuration and has not received it yet.
@@ -198,6 +200,7 @@ impl Cpg {
         let state = self.client(client)?;
         state.initial_due = wants_initial;
         state.is_expendable = flags & JOIN_EXPENDABLE != 0;
+        state.wants_transitional = flags & JOIN_TRANSITIONAL != 0;
         state.joined = Some(Joined { group: index, pid, state: State::JoinStarted });
         Ok(Message::CpgJoin(Box::new(Membership { group: *group, pid, reason: REASON_JOIN })))
     }

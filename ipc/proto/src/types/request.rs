@@ -97,7 +97,7 @@ pub enum Request {
         pid: u32,
         /// Group to join.
         group: Box<GroupName>,
-        /// Model flags. Bit 0 asks for the initial totem configuration, and bit 16 is `JOIN_EXPENDABLE`.
+        /// Model flags. Bit 0 asks for the initial totem configuration, and bits 16 and 17 are `JOIN_NATIVE_FLAGS`.
         flags: u32,
     },
     /// cpg_leave (synchronous).

@@ -2,7 +2,7 @@
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX, NODES_MAX};
-use evensong_proto::request::JOIN_EXPENDABLE;
+use evensong_proto::request::JOIN_NATIVE_FLAGS;
 use evensong_proto::{
     CpgConfchg, Guarantee, IterationKind, Reply, ReplyBody, Request, Status, TotemConfchg, MAX_ATOMIC,
 };
@@ -145,8 +145,7 @@ impl Cpg {
     fn group_request(&self, kind: Kind, frame: &[u8]) -> Result<Result<Request, Status>, Malformed> {
         let (base, has_flags) = (self.headers.request(), kind == Kind::Join && self.has_model);
         expect_size(frame, self.group_request_size(), if has_flags { 8 } else { 0 })?;
-        // Only native clients may set `JOIN_EXPENDABLE`.
-        let flags = if has_flags { word(frame, self.group_request_size())? & !JOIN_EXPENDABLE } else { 0 };
+        let flags = if has_flags { word(frame, self.group_request_size())? & !JOIN_NATIVE_FLAGS } else { 0 };
         let group = self.name(frame, base).map(Box::new).ok_or(Status::NameTooLong);
         let iterate = |kind, group| Request::CpgIterationStart { kind, group };
         Ok(match (kind, word(frame, base + self.name_size())?) {

@@ -3,7 +3,7 @@
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX};
-use evensong_proto::request::JOIN_EXPENDABLE;
+use evensong_proto::request::JOIN_NATIVE_FLAGS;
 use evensong_proto::{
     request, CpgConfchg, CpgMember, Guarantee, IterationKind, Part, Payload, ReplyBody, Request, Status, TotemConfchg,
     MAX_ATOMIC,
@@ -79,8 +79,7 @@ pub(super) fn decode(id: u32, fields: Fields<'_>, len: u32, joined: bool) -> Res
     Ok(match id {
         request_id::MCAST => (Action::Node { request: mcast(fields, len)?, payload_at: MCAST_PAYLOAD }, None),
         request_id::JOIN => {
-            // Only native clients may set `JOIN_EXPENDABLE`.
-            let (pid, flags) = (fields.u32(152)?, fields.u32(160)? & !JOIN_EXPENDABLE);
+            let (pid, flags) = (fields.u32(152)?, fields.u32(160)? & !JOIN_NATIVE_FLAGS);
             with_group(fields, |group| Request::CpgJoin { pid, group, flags })?.answered(response_id::JOIN, STATUS)
         }
         request_id::LEAVE => {
