@@ -17,7 +17,7 @@ pub enum Error {
     /// No daemon listens on this socket. This crate cannot connect to corosync.
     #[error("cannot connect to {0:?}: start evensongd, or set EVENSONG_RUN_DIR to its run directory")]
     NoDaemon(PathBuf),
-    /// The daemon is too old or too new for this crate.
+    /// The daemon is too old or too new for this crate. A replica with a directory needs a daemon later than 0.6.0.
     #[error("the daemon does not support this client's protocol: upgrade the older of the two")]
     Incompatible,
     /// The user may not connect.
@@ -88,6 +88,14 @@ pub enum Error {
     /// The daemon or the operating system has refused the call, as when it has reached a limit.
     #[error("the call was refused: {0}")]
     Refused(String),
+    /// A replica cannot start with this directory, because it is in use, belongs to another group or node, has a newer
+    /// format, or cannot be accessed.
+    #[error("cannot use the directory {0}")]
+    Directory(String),
+    /// A replica could not read, write or sync its files, and has stopped. It has acknowledged nothing that was not
+    /// synced. In [`Status::retrying`](crate::Status::retrying), the state has failed to write a snapshot instead.
+    #[error("the replica cannot keep its state on disk: {0}")]
+    Storage(String),
 }
 
 impl Error {

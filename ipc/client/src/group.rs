@@ -76,9 +76,15 @@ impl Group {
 
     /// The second half of a join: sends the request, with further `flags` for the daemon.
     pub(crate) fn enter(self, flags: u32) -> Result<Group> {
+        self.request_join(flags)?;
+        Ok(self)
+    }
+
+    /// As `enter`.
+    pub(crate) fn request_join(&self, flags: u32) -> Result<()> {
         let join = || cpg::join(self.receiver.connection(), &self.name, DELIVER_INITIAL_RING | flags);
         match retry(self.sender.timeout, join) {
-            Ok(()) => Ok(self),
+            Ok(()) => Ok(()),
             Err(Status::Exist) => Err(Error::AlreadyJoined),
             Err(status) => Err(from_status(status)),
         }
@@ -144,6 +150,15 @@ impl Group {
     #[inline]
     pub fn try_recv(&mut self) -> Result<Option<Event<'_>>> {
         self.find()?.then(|| self.take()).transpose()
+    }
+
+    /// As [`Group::try_recv`], with the details that an [`Event`] omits.
+    #[inline]
+    pub(crate) fn try_recv_raw(&mut self) -> Result<Option<cpg::Event<'_>>> {
+        if !self.find()? {
+            return Ok(None);
+        }
+        self.receiver.take().map(Some).map_err(from_status)
     }
 
     /// Leaves the group, and returns once the daemon has taken all queued messages. Unread events are dropped.

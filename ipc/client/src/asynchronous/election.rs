@@ -60,6 +60,11 @@ impl AsyncElection {
         }
     }
 
+    /// As [`Election::stop_waiting`](crate::Election::stop_waiting).
+    pub fn stop_waiting(&self) -> Result<()> {
+        self.replica.stop_waiting()
+    }
+
     /// As [`Election::status`](crate::Election::status).
     pub fn status(&self) -> Status {
         self.replica.status()

@@ -3,10 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use evensong_proto::request::JOIN_EXPENDABLE;
-
-use super::{enter, unblock};
-use crate::replica::{Current, Inbox, LeaseRequest, Request, Shared, Surroundings, Worker};
+use super::{unblock, Closer};
+use crate::replica::{Current, Inbox, LeaseRequest, Request, Shared, Start};
 use crate::{Daemon, Error, Pending, ReplicaOptions, Result, Sender, StateMachine, Status, Version, Wait};
 
 /// A [`Replica`](crate::Replica) for a tokio runtime with time enabled. Share it between tasks with an `Arc`.
@@ -48,11 +46,13 @@ impl<S: StateMachine> AsyncReplica<S> {
     /// As [`Replica::join_with`](crate::Replica::join_with).
     pub async fn join(daemon: &Daemon, name: &str, initial: S, options: ReplicaOptions) -> Result<AsyncReplica<S>> {
         let (daemon, name, timeout) = (daemon.clone(), name.to_owned(), options.timeout);
-        let (surroundings, group) = unblock(move || Surroundings::connect(&daemon, &name)).await?;
-        let group = enter(group, JOIN_EXPENDABLE).await?;
-        let connection = group.sender();
+        let start = unblock(move || Start::prepare(&daemon, &name, options)).await?;
+        let connection = start.sender();
+        let mut closer = Closer(Some(connection.clone()));
+        let start = unblock(move || start.join_unless_loading().map(|()| start)).await?;
+        closer.0 = None;
         // The thread is detached. It reports its end through `shared`.
-        let (shared, _thread) = Worker::spawn(surroundings, group, initial, options)?;
+        let (shared, _thread) = start.spawn(initial)?;
         Ok(AsyncReplica { shared, connection, timeout })
     }
 
@@ -69,6 +69,11 @@ impl<S: StateMachine> AsyncReplica<S> {
     /// As [`Replica::wait_until_ready`](crate::Replica::wait_until_ready).
     pub async fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
         self.wait_for(timeout, |inbox| inbox.readiness()).await
+    }
+
+    /// As [`Replica::stop_waiting`](crate::Replica::stop_waiting).
+    pub fn stop_waiting(&self) -> Result<()> {
+        self.shared.stop_waiting()
     }
 
     /// As [`Replica::update`](crate::Replica::update).

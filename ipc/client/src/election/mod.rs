@@ -54,7 +54,8 @@ use crate::{Daemon, Replica, ReplicaId, Result, Stamp, Status};
 /// A deposed leader learns of that from its next campaign. Until then, **two processes can believe that they lead**,
 /// even within the lease. The one that was elected later has the greater [`Leader::token`]. So a leader passes its
 /// token with each request to a shared resource, and the resource refuses any token below the greatest that it has
-/// seen. Tokens can fall only after a [`Loss`](crate::Loss) has been reported.
+/// seen. Tokens can fall only after a [`Loss`](crate::Loss) has been reported. With a
+/// [directory](ElectionOptions::directory), they keep growing through any restarts.
 #[derive(Debug)]
 pub struct Election {
     replica: Replica<Office>,
@@ -130,6 +131,11 @@ impl Election {
     pub fn wait_for_change(&self) -> Result<()> {
         // After a change and after the timeout alike, the caller reads the leader again.
         self.replica.wait_for_change(&self.seen, CAMPAIGN_PERIOD).map(drop)
+    }
+
+    /// As [`Replica::stop_waiting`].
+    pub fn stop_waiting(&self) -> Result<()> {
+        self.replica.stop_waiting()
     }
 
     /// As [`Replica::status`].

@@ -1,5 +1,6 @@
 //! How a candidate joins an election.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::{Error, Loss, OnLoss, ReplicaOptions, Result};
@@ -29,6 +30,12 @@ impl ElectionOptions {
     /// of [`Stamp::history`](crate::Stamp::history).
     pub fn new(on_loss: impl FnMut(&Loss) -> OnLoss + Send + 'static) -> ElectionOptions {
         ElectionOptions { replica: ReplicaOptions::new(on_loss).timeout(DEFAULT_TIMEOUT), lease: DEFAULT_LEASE }
+    }
+
+    /// Keeps the last token in this directory, so that no restart or power failure makes the candidates forget it. The
+    /// rules are those of [`ReplicaOptions::directory`].
+    pub fn directory(self, path: impl Into<PathBuf>) -> ElectionOptions {
+        ElectionOptions { replica: self.replica.directory(path), ..self }
     }
 
     /// How long a leader may take from the return of one campaign to the next. The default is 10 s, and the minimum 2 s.

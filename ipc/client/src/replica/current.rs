@@ -1,7 +1,20 @@
 //! The application's state with its version, and the conditions under which a caller may read them.
 
-use super::Version;
+use std::panic::{catch_unwind, AssertUnwindSafe};
+
+use super::log::{Content, Entry};
+use super::{StateMachine, Update, Version};
 use crate::{Error, Result};
+
+const PANICKED: Error = Error::Stopped("its state has panicked");
+
+/// How a call has ended.
+pub enum Outcome<O> {
+    Applied(O),
+    /// The barrier entry of a read was applied. The value is [`Current::restores`] at that time.
+    Passed(u64),
+    Failed(Error),
+}
 
 pub struct Current<S> {
     pub(super) state: S,
@@ -19,10 +32,25 @@ impl<S> Current<S> {
         Current { state, version, restores: 0, changes: 0, has_panicked: false }
     }
 
+    /// Runs code that calls methods of the state. Fails if one of them panics, and the replica must then stop.
+    pub fn call<R>(&mut self, code: impl FnOnce(&mut Current<S>) -> R) -> Result<R> {
+        // The panic hook has printed the message of a panic.
+        let result = catch_unwind(AssertUnwindSafe(|| code(self)));
+        self.has_panicked |= result.is_err();
+        result.map_err(|_| PANICKED)
+    }
+
+    /// Records that a snapshot with this version has replaced the state.
+    pub fn on_restore(&mut self, version: &Version) {
+        self.version.clone_from(version);
+        self.restores += 1;
+        self.changes += 1;
+    }
+
     /// The state and the version that identifies it.
     pub fn intact(&self) -> Result<(&S, &Version)> {
         if self.has_panicked {
-            return Err(Error::Stopped("its state has panicked"));
+            return Err(PANICKED);
         }
         Ok((&self.state, &self.version))
     }
@@ -33,5 +61,24 @@ impl<S> Current<S> {
     pub fn state_after(&self, restores: u64) -> Result<Option<&S>> {
         let (state, _) = self.intact()?;
         Ok((self.restores == restores).then_some(state))
+    }
+}
+
+impl<S: StateMachine> Current<S> {
+    /// Applies the entry that leads to `version`, and returns the outcome if a call has submitted that entry. The caller
+    /// sets `self.version` after the last of its entries.
+    pub fn apply(&mut self, entry: &Entry, version: &Version) -> Option<Outcome<S::Output>> {
+        match &entry.content {
+            Content::Update { sender, data } => {
+                self.changes += 1;
+                Some(Outcome::Applied(self.state.execute(Update::new(data, *sender, version.stamp()))))
+            }
+            Content::Barrier => Some(Outcome::Passed(self.restores)),
+            Content::Roster(roster) => {
+                self.changes += 1;
+                self.state.set_members(&roster.members, version.stamp());
+                None
+            }
+        }
     }
 }

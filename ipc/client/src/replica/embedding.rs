@@ -32,6 +32,7 @@ pub struct Control(Arc<dyn Controlled>);
 trait Controlled: Send + Sync {
     fn status(&self) -> Status;
     fn wait_until_ready(&self, timeout: Duration) -> Result<()>;
+    fn stop_waiting(&self) -> Result<()>;
     fn close(&self, error: Error);
 }
 
@@ -42,6 +43,10 @@ impl<S: StateMachine> Controlled for Shared<S> {
 
     fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
         Shared::wait_until_ready(self, timeout)
+    }
+
+    fn stop_waiting(&self) -> Result<()> {
+        Shared::stop_waiting(self)
     }
 
     fn close(&self, error: Error) {
@@ -58,6 +63,11 @@ impl Control {
     /// As [`Replica::wait_until_ready`].
     pub fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
         self.0.wait_until_ready(timeout)
+    }
+
+    /// As [`Replica::stop_waiting`].
+    pub fn stop_waiting(&self) -> Result<()> {
+        self.0.stop_waiting()
     }
 
     /// Stops the replica, so that its calls fail with `error`. It does not wait for the replica's thread.

@@ -54,14 +54,24 @@ pub fn decide(reports: &Reports, best: &Report, cluster: &Cluster) -> Result<Ter
     let can_close = is_majority && is_guaranteed && extensions.is_some();
     if !silent.is_empty() && !can_close {
         return Err(Wait::Replicas(silent));
-    } else if !is_majority {
+    }
+    if !is_majority {
         return Err(Wait::MoreReplicas { present, nodes });
-    } else if !is_guaranteed && present < nodes {
+    }
+    if best.version().is_initial_state() {
+        let offers = reports.iter().filter(|(_, report)| report.offers_initial_state());
+        let rivals = Vec::from_iter(offers.map(|(member, _)| *member));
+        if rivals.len() > 1 {
+            return Err(Wait::InitialStates(rivals));
+        }
+    }
+    if !is_guaranteed && present < nodes {
         let waits_for_all = extensions.iter().flatten().any(|it| it.waits_for_all);
         let can_recover = |set| attendance.guarantees(set) || attendance.can_recover(set, &configured);
-        if waits_for_all || earlier.iter().all(can_recover) {
-            let absent = cluster.listed.iter().copied().filter(|node| !attendance.present.contains(node));
-            return Err(Wait::AbsentNodes(absent.collect()));
+        let absent = BTreeSet::from_iter(cluster.listed.difference(&attendance.present).copied());
+        let should_wait = waits_for_all || earlier.iter().all(can_recover);
+        if should_wait && !is_waived(reports, &absent) {
+            return Err(Wait::AbsentNodes(Vec::from_iter(absent)));
         }
     }
     let absent = joint.iter().map(|set| set.absent(&attendance.present)).fold(0, u64::max);
@@ -102,6 +112,13 @@ fn vouches(other: &Report, best: &Report, has_histories: bool) -> bool {
     let last_history = other.extension.as_ref().filter(|_| has_histories).map_or(0, |it| it.last_history);
     let is_covered = |base: Rank| base.key() <= best.rank.key() && last_history <= best.version().history();
     other.rank.is_live() || other.witnessed.is_some_and(is_covered)
+}
+
+/// Whether an application has stopped waiting for these nodes. A replica of an earlier release would go on waiting, and
+/// all members must reach the same decision.
+fn is_waived(reports: &Reports, absent: &BTreeSet<u32>) -> bool {
+    let Some(features) = reports.values().map(Report::features).collect::<Option<Vec<_>>>() else { return false };
+    features.iter().filter_map(|it| it.waived.as_ref()).any(|waived| absent.is_subset(waived))
 }
 
 fn all_report_sets(reports: &Reports) -> bool {

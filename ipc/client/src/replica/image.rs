@@ -13,6 +13,8 @@ use super::ReplicaId;
 const UPDATE: u64 = 1;
 const BARRIER: u64 = 2;
 const ROSTER: u64 = 3;
+/// A roster that counts as an update.
+const WRITTEN_ROSTER: u64 = 4;
 
 /// How the version and the entries are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,35 +24,48 @@ pub enum Format {
     Plain,
     /// The state's complete version, and each entry as its id, its kind and the fields of that kind.
     Extended,
+    /// As `Extended`, with a kind that releases up to 0.6.0 do not know. The log on disk has such entries too.
+    Current,
 }
 
-/// Extends a `snapshot` to an image. `log` starts at the snapshot's state, and the view starts at log index `base`.
-pub fn build(mut snapshot: Vec<u8>, log: &Log, base: u64, format: Format) -> Vec<u8> {
-    let (len, image) = (snapshot.len() as u64, &mut snapshot);
+/// What follows a snapshot of `len` bytes in an image. `log` starts at the snapshot's state, and the view starts at log
+/// index `base`.
+pub fn suffix(len: u64, log: &Log, base: u64, format: Format) -> Vec<u8> {
+    let mut suffix = Vec::new();
     match format {
-        Format::Plain => {
-            put_u64s(image, [log.start().position.index, log.start().position.digest]);
-            log.until(base).for_each(|entry| put_plain(image, entry));
-        }
-        Format::Extended => {
-            put_u64s(image, log.start().fields());
-            log.until(base).for_each(|entry| put_extended(image, entry));
+        Format::Plain => put_u64s(&mut suffix, [log.start().position.index, log.start().position.digest]),
+        Format::Extended | Format::Current => put_u64s(&mut suffix, log.start().fields()),
+    }
+    for entry in log.until(base) {
+        match format {
+            Format::Plain => put_plain(&mut suffix, entry),
+            Format::Extended | Format::Current => put_extended(&mut suffix, entry, format),
         }
     }
-    put_u64s(image, [len]);
-    snapshot
+    put_u64s(&mut suffix, [len]);
+    suffix
 }
 
 /// Decodes an image. Returns the length of the snapshot at its start, and the log that follows the snapshot.
 pub fn parse(image: &[u8], format: Format) -> Option<(usize, Log)> {
     let (body, len) = image.split_last_chunk()?;
-    let (snapshot, mut rest) = body.split_at_checked(usize::try_from(u64::from_le_bytes(*len)).ok()?)?;
+    let (snapshot, rest) = body.split_at_checked(usize::try_from(u64::from_le_bytes(*len)).ok()?)?;
+    Some((snapshot.len(), parse_log(rest, format)?))
+}
+
+/// Decodes the part of an image between the snapshot and its length.
+pub fn parse_log(mut rest: &[u8], format: Format) -> Option<Log> {
     let is_plain = format == Format::Plain;
     let mut log = Log::new(if is_plain { Version::at(take_position(&mut rest)?) } else { Version::take(&mut rest)? });
     while !rest.is_empty() {
-        log.push(if is_plain { take_plain(&mut rest)? } else { take_extended(&mut rest)? });
+        log.push(if is_plain { take_plain(&mut rest)? } else { take_entry(&mut rest)? });
     }
-    Some((snapshot.len(), log))
+    Some(log)
+}
+
+/// Encodes an entry for the log on disk, or for a replica that has missed it.
+pub fn put_entry(out: &mut Vec<u8>, entry: &Entry) {
+    put_extended(out, entry, Format::Current);
 }
 
 fn put_plain(image: &mut Vec<u8>, entry: &Entry) {
@@ -64,7 +79,7 @@ fn take_plain(rest: &mut &[u8]) -> Option<Entry> {
     Some(Entry::new(id, ReplicaId::default(), update))
 }
 
-fn put_extended(image: &mut Vec<u8>, Entry { id, content }: &Entry) {
+fn put_extended(image: &mut Vec<u8>, Entry { id, content }: &Entry, format: Format) {
     match content {
         Content::Update { sender, data } => {
             put_u64s(image, [*id, UPDATE].into_iter().chain(id_fields(sender)));
@@ -72,22 +87,23 @@ fn put_extended(image: &mut Vec<u8>, Entry { id, content }: &Entry) {
         }
         Content::Barrier => put_u64s(image, [*id, BARRIER]),
         Content::Roster(roster) => {
-            let Roster { history, epoch, members } = &**roster;
-            put_u64s(image, [*id, ROSTER, *history, epoch.ring, epoch.count, members.len() as u64]);
+            let Roster { history, epoch, members, counts_as_update } = &**roster;
+            let kind = if *counts_as_update && format == Format::Current { WRITTEN_ROSTER } else { ROSTER };
+            put_u64s(image, [*id, kind, *history, epoch.ring, epoch.count, members.len() as u64]);
             put_u64s(image, members.iter().flat_map(id_fields));
         }
     }
 }
 
-fn take_extended(rest: &mut &[u8]) -> Option<Entry> {
+pub fn take_entry(rest: &mut &[u8]) -> Option<Entry> {
     let id = take_u64(rest)?;
     let content = match take_u64(rest)? {
         UPDATE => Content::Update { sender: take_id(rest)?, data: take_bytes(rest)?.to_vec() },
         BARRIER => Content::Barrier,
-        ROSTER => {
+        kind @ (ROSTER | WRITTEN_ROSTER) => {
             let (history, epoch) = (take_u64(rest)?, take_epoch(rest)?);
             let members = (0..take_u64(rest)?).map(|_| take_id(rest)).collect::<Option<_>>()?;
-            Content::Roster(Arc::new(Roster { history, epoch, members }))
+            Content::Roster(Arc::new(Roster { history, epoch, members, counts_as_update: kind == WRITTEN_ROSTER }))
         }
         _ => return None,
     };
@@ -103,12 +119,12 @@ fn take_id(rest: &mut &[u8]) -> Option<ReplicaId> {
     Some(ReplicaId { node, pid, incarnation: take_u64(rest)? })
 }
 
-fn put_bytes(image: &mut Vec<u8>, bytes: &[u8]) {
+pub fn put_bytes(image: &mut Vec<u8>, bytes: &[u8]) {
     put_u64s(image, [bytes.len() as u64]);
     image.extend_from_slice(bytes);
 }
 
-fn take_bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+pub fn take_bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = usize::try_from(take_u64(rest)?).ok()?;
     rest.split_off(..len)
 }

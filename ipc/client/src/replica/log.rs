@@ -16,6 +16,8 @@ pub struct Roster {
     pub history: u64,
     pub epoch: Epoch,
     pub members: Vec<ReplicaId>,
+    /// Whether the entry makes its history as recent as an update would (see `View::form`).
+    pub counts_as_update: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +58,12 @@ impl Entry {
         match &self.content {
             Content::Update { .. } => version.mark_written(),
             Content::Barrier => {}
-            Content::Roster(roster) => version.enter(roster.history, roster.epoch),
+            Content::Roster(roster) => {
+                version.enter(roster.history, roster.epoch);
+                if roster.counts_as_update {
+                    version.mark_written();
+                }
+            }
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{fmt, io};
 
+use super::SnapshotReader;
 use crate::Member;
 
 /// A value that a [`Replica`](crate::Replica) keeps identical on several nodes. Its methods run on the replica's
@@ -23,6 +24,19 @@ pub trait State: Sized + Send + 'static {
 
     /// Decodes a snapshot. The result replaces the state; after an error the state is kept and the transfer repeated.
     fn restore(snapshot: Vec<u8>) -> io::Result<Self>;
+
+    /// Writes the bytes of [`State::snapshot`] to a file in the replica's [directory](crate::ReplicaOptions::directory).
+    ///
+    /// Implement it for a large state, to avoid a second copy in memory. The replica also logs and acknowledges other
+    /// replicas' updates during each write to `out`, which is buffered.
+    fn write_snapshot(&self, out: &mut dyn io::Write) -> io::Result<()> {
+        out.write_all(&self.snapshot()?)
+    }
+
+    /// As [`State::restore`], from a file in the replica's directory. Implement it for a large state.
+    fn read_snapshot(snapshot: &mut SnapshotReader) -> io::Result<Self> {
+        Self::restore(snapshot.to_vec()?)
+    }
 }
 
 /// The general form of [`State`], for services such as locks and sessions.
@@ -55,6 +69,16 @@ pub trait StateMachine: Send + 'static {
     /// Replaces the replicated parts by a snapshot. After an error they must be unchanged, and the transfer is
     /// repeated.
     fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()>;
+
+    /// As [`State::write_snapshot`].
+    fn save_to(&self, out: &mut dyn io::Write) -> io::Result<()> {
+        out.write_all(&self.save()?)
+    }
+
+    /// As [`StateMachine::load`], from a file in the replica's directory. Implement it for a large state.
+    fn load_from(&mut self, snapshot: &mut SnapshotReader) -> io::Result<()> {
+        self.load(snapshot.to_vec()?)
+    }
 }
 
 impl<S: State> StateMachine for S {
@@ -70,6 +94,15 @@ impl<S: State> StateMachine for S {
 
     fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()> {
         S::restore(snapshot).map(|state| *self = state)
+    }
+
+    fn save_to(&self, out: &mut dyn io::Write) -> io::Result<()> {
+        self.write_snapshot(out)
+    }
+
+    fn load_from(&mut self, snapshot: &mut SnapshotReader) -> io::Result<()> {
+        *self = S::read_snapshot(snapshot)?;
+        Ok(())
     }
 }
 

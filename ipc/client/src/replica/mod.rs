@@ -4,12 +4,21 @@
 //! thread feeds the group's events to `protocol`, which explains the algorithm. `version` explains how losses are
 //! recognized, and `nodes` how the cluster's nodes can change.
 
+mod active;
+mod backoff;
+mod compaction;
 mod current;
+mod disk;
+mod donation;
 pub mod embedding;
 mod forming;
 mod guarantee;
 mod image;
+mod jobs;
+mod journal;
 mod lease;
+mod ledger;
+mod link;
 mod lock;
 mod log;
 mod machine;
@@ -18,15 +27,17 @@ mod options;
 mod pending;
 mod protocol;
 mod queue;
+mod reception;
 mod report;
+mod saving;
 mod shared;
 mod status;
+mod storage;
 mod surroundings;
 #[cfg(feature = "tokio")]
 mod tasks;
 #[cfg(test)]
 mod tests;
-mod transfer;
 mod version;
 mod view;
 mod wire;
@@ -36,9 +47,8 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use evensong_proto::request::JOIN_EXPENDABLE;
-
 pub(crate) use self::current::Current;
+pub use self::disk::SnapshotReader;
 pub(crate) use self::lease::LeaseRequest;
 use self::lock::Guard;
 pub use self::machine::{ReplicaId, Stamp, State, StateMachine, Update};
@@ -47,10 +57,9 @@ pub use self::pending::Pending;
 #[cfg(feature = "tokio")]
 pub(crate) use self::shared::Inbox;
 pub(crate) use self::shared::{Request, Shared};
-pub use self::status::{Status, Wait};
-pub(crate) use self::surroundings::Surroundings;
+pub use self::status::{Found, Status, Wait};
 pub use self::version::Version;
-pub(crate) use self::worker::Worker;
+pub(crate) use self::worker::Start;
 use crate::{Daemon, Error, Result};
 
 /// One copy of a [`State`] or [`StateMachine`], with a thread that keeps it current. Run one on every node. Dropping it
@@ -188,9 +197,14 @@ impl<S: StateMachine> Replica<S> {
     pub const MAX_UPDATE_SIZE: usize = shared::MAX_UPDATE_SIZE;
 
     /// Joins the replicas with this name of up to 120 bytes, in the group `replica:NAME`. It does not wait for them.
+    ///
+    /// With a [directory](ReplicaOptions::directory), the call verifies the files there, and may fail with
+    /// [`Error::Directory`]. The replica's thread then loads them, and joins the group.
     pub fn join_with(daemon: &Daemon, name: &str, initial: S, options: ReplicaOptions) -> Result<Replica<S>> {
-        let ((surroundings, group), timeout) = (Surroundings::connect(daemon, name)?, options.timeout);
-        let (shared, thread) = Worker::spawn(surroundings, group.enter(JOIN_EXPENDABLE)?, initial, options)?;
+        let timeout = options.timeout;
+        let start = Start::prepare(daemon, name, options)?;
+        start.join_unless_loading()?;
+        let (shared, thread) = start.spawn(initial)?;
         Ok(Replica { shared, timeout, thread: Some(thread) })
     }
 
@@ -224,6 +238,16 @@ impl<S: StateMachine> Replica<S> {
     /// Waits until this replica is current and accepts updates. After `timeout`, returns what prevents that.
     pub fn wait_until_ready(&self, timeout: Duration) -> Result<()> {
         self.shared.wait_until_ready(timeout)
+    }
+
+    /// Ends the wait for [absent nodes](Wait::AbsentNodes), for the whole group. Call it only if those nodes are gone for
+    /// good, or if their updates may be lost: every replica's loss handler is called next, and the group continues from
+    /// the newest state that is present.
+    ///
+    /// It returns [`Error::Invalid`] if the replica does not wait for absent nodes. It has no effect while the group has
+    /// a replica of release 0.6.0 or earlier.
+    pub fn stop_waiting(&self) -> Result<()> {
+        self.shared.stop_waiting()
     }
 
     /// Applies an update on all replicas, and returns its output on this replica. Waits during a change of membership.

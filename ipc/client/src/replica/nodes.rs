@@ -101,3 +101,14 @@ pub fn id_fields(ids: &BTreeSet<u32>) -> impl Iterator<Item = u64> + '_ {
 pub fn take_ids(bytes: &mut &[u8]) -> Option<BTreeSet<u32>> {
     (0..take_u64(bytes)?).map(|_| u32::try_from(take_u64(bytes)?).ok()).collect()
 }
+
+/// The number of sets, and the fields of each.
+pub fn set_fields(sets: &NodeSets) -> impl Iterator<Item = u64> + '_ {
+    [sets.len() as u64].into_iter().chain(sets.iter().flat_map(NodeSet::fields))
+}
+
+/// Decodes the output of `set_fields`.
+pub fn take_sets(bytes: &mut &[u8]) -> Option<NodeSets> {
+    let count = take_u64(bytes).filter(|count| *count <= SETS_MAX as u64)?;
+    (0..count).map(|_| NodeSet::take(bytes)).collect()
+}

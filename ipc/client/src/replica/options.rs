@@ -1,6 +1,7 @@
 //! How a replica starts, and what it does when updates are lost.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use super::embedding::{Observer, Spawn};
@@ -73,7 +74,9 @@ pub type LossHandler = Box<dyn FnMut(&Loss) -> OnLoss + Send>;
 #[must_use]
 pub struct ReplicaOptions {
     pub(super) on_loss: LossHandler,
+    pub(super) directory: Option<PathBuf>,
     pub(super) saved: Option<Version>,
+    pub(super) initial_state_counts: bool,
     pub(super) waits_for_all: Option<bool>,
     pub(crate) timeout: Duration,
     /// Set only for the replica of an `Election`.
@@ -82,7 +85,7 @@ pub struct ReplicaOptions {
     pub(super) has_details: bool,
     /// Set only by the C library.
     pub(super) observer: Option<Observer>,
-    /// Starts the replica's thread. Only the C library changes it.
+    /// Starts the replica's threads. Only the C library changes it.
     pub(super) spawn: Spawn,
 }
 
@@ -94,7 +97,9 @@ impl ReplicaOptions {
         let on_loss = Box::new(on_loss);
         ReplicaOptions {
             on_loss,
+            directory: None,
             saved: None,
+            initial_state_counts: false,
             waits_for_all: None,
             timeout: DEFAULT_TIMEOUT,
             lease: None,
@@ -102,6 +107,26 @@ impl ReplicaOptions {
             observer: None,
             spawn: |name, run| std::thread::Builder::new().name(name.to_owned()).spawn(run),
         }
+    }
+
+    /// Keeps the state in this directory, so that it survives restarts and power failures. The directory is created if it
+    /// is missing. [`Replica`](crate::Replica#with-a-directory) has the guarantee.
+    ///
+    /// If the directory has a state, that replaces the initial one, also one that is [resumed](ReplicaOptions::resume).
+    /// The replica loads its last snapshot, and applies the later updates again. So `apply` must not change anything
+    /// that outlives the process.
+    pub fn directory(self, path: impl Into<PathBuf>) -> ReplicaOptions {
+        ReplicaOptions { directory: Some(path.into()), ..self }
+    }
+
+    /// Declares that this replica's initial state has data from which the group is to start. At a first start, the group
+    /// otherwise takes the initial state of the member with the lowest node id and pid.
+    ///
+    /// Set it on one node only, and start that node first. If several replicas set it, the group waits with
+    /// [`Wait::InitialStates`](crate::Wait::InitialStates). It never replaces a state that has had an update, so it can
+    /// stay set at later starts.
+    pub fn initial_state_counts(self) -> ReplicaOptions {
+        ReplicaOptions { initial_state_counts: true, ..self }
     }
 
     /// Declares that the initial state is a saved copy with this version, as obtained from
@@ -115,8 +140,10 @@ impl ReplicaOptions {
     /// nodes have lost their state. The group is certain to find the newest copy only if it waits for every node. The
     /// whole group waits if any replica has set this option.
     ///
-    /// The default is `true` with [`ReplicaOptions::resume`], and `false` without it. If a node is gone for good, start
-    /// the other replicas with `false`.
+    /// The default is `true` with a [directory](ReplicaOptions::directory) or a [saved state](ReplicaOptions::resume),
+    /// and otherwise `false`. With directories, the first start therefore needs every node, because it cannot be told
+    /// from the loss of the disks. If a node is gone for good, call
+    /// [`Replica::stop_waiting`](crate::Replica::stop_waiting).
     pub fn wait_for_all(self, wait: bool) -> ReplicaOptions {
         ReplicaOptions { waits_for_all: Some(wait), ..self }
     }
@@ -134,6 +161,7 @@ impl ReplicaOptions {
 impl fmt::Debug for ReplicaOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ReplicaOptions")
+            .field("directory", &self.directory)
             .field("saved", &self.saved)
             .field("timeout", &self.timeout)
             .finish_non_exhaustive()

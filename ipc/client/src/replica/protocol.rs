@@ -3,8 +3,8 @@
 //! The algorithm is viewstamped replication, with the group's total order in place of a leader. Every change of the
 //! group or the ring starts a new *view*. Each member first sends a *report* with the *rank* of its log, which states
 //! how recent that log is. The member with the highest rank is the *donor*, and the position in its report is the
-//! view's *base*. All members continue from the base (see `view`), and those that lack it get a snapshot from the donor
-//! (see `transfer`). Members acknowledge the entries that they hold, and apply those that a majority has acknowledged.
+//! view's *base*. All members continue from the base (see `view`), and those that lack it get it from the donor (see
+//! `reception`). Members acknowledge the entries that they hold, and apply those that a majority has acknowledged.
 //! Two properties of the group make that safe:
 //!
 //! - A member's messages keep their order, so any message that it sent in an earlier view arrives before its report for
@@ -17,44 +17,41 @@
 //! A member that is stopped does not report. The others then *close* the view, which means that they form it without
 //! that member (see `forming`). Its late report starts the next view. A reload that changes the cluster's nodes starts
 //! a view too (see `nodes`).
+//!
+//! A replica with a directory follows further rules, which `docs/internals/REPLICATION.md` explains.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::{Duration, Instant};
 
-use super::current::Current;
+use super::active::{Active, Offer, BUFFERED_MAX};
+use super::current::{Current, Outcome};
+use super::disk::{Batch, Done, Job, Recovered};
 use super::forming::{self, Forming};
+use super::journal::Urgency;
 use super::lease::{Lease, LeaseRequest};
-use super::log::{Content, Entry, Log};
-use super::nodes::NodeSets;
+use super::ledger::Ledger;
 use super::options::LossHandler;
 use super::queue::{Call, Queue};
-use super::report::{Configuration, Extension, Rank, Report};
-use super::transfer::{Donation, Reception};
+use super::report::{Configuration, Extension, Features, Rank, Report};
+use super::saving::Saving;
 use super::version::{Epoch, Position, Version};
 use super::view::{Cluster, View};
 use super::wire::Frame;
-use super::{Loss, OnLoss, ReplicaId, ReplicaOptions, StateMachine, Update, Wait};
+use super::{Loss, OnLoss, ReplicaId, ReplicaOptions, StateMachine, Wait};
 use crate::{Error, Member, Result};
 
-/// The maximum bytes of entries that a replica buffers while it waits for a snapshot.
-const RECEPTION_MAX: usize = 256 << 20;
+/// A replica receives nothing while this many bytes wait for its disk. The daemon's flow control then takes over.
+const BACKLOG_MAX: usize = 64 << 20;
 /// No entries are sent while this many bytes are uncommitted. Together with `IN_FLIGHT_MAX`, that bounds every member's
 /// log.
 const UNCOMMITTED_MAX: usize = 64 << 20;
 /// The maximum bytes of updates that all members together have sent and not received back.
 const IN_FLIGHT_MAX: usize = 128 << 20;
-/// How long a recipient waits for a silent donor before it starts a view, which leaves a stopped donor out. The time
-/// doubles with each attempt, because the donor may just be slow to take its snapshot.
+/// How long a recipient waits for a silent donor that no other member replaces. It then starts a view, which leaves a
+/// stopped donor out. The time doubles with each attempt, because the donor may just be slow to take its snapshot.
 const DONOR_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// How a call has ended.
-pub enum Outcome<O> {
-    Applied(O),
-    /// The barrier entry of a read was applied. The value is [`Current::restores`] at that time.
-    Passed(u64),
-    Failed(Error),
-}
 
 enum Phase {
     Forming(Forming),
@@ -62,17 +59,10 @@ enum Phase {
     Blocked(Wait),
     /// The others have closed the view before this replica's report.
     Outside,
+    /// The view has a loss to report, and the loss handler must not run inside the state's method for a snapshot. The
+    /// replica receives nothing until that method has returned.
+    Deferred(Box<View>),
     Active(Box<Active>),
-}
-
-struct Active {
-    view: View,
-    /// The incoming state transfer, until this replica holds the view's log.
-    reception: Option<Reception>,
-    donation: Donation,
-    /// The last index that this replica has acknowledged. One acknowledgement is in flight at a time, so each covers
-    /// more entries as the load rises.
-    sent_ack: Option<u64>,
 }
 
 /// One replica. `T` is how the caller of an update or read is told its outcome.
@@ -81,12 +71,12 @@ pub struct Protocol<T> {
     cluster: Cluster,
     quorate: bool,
     phase: Phase,
-    /// This field and the next three are the contents of this replica's report. The extension's version and
-    /// configuration are filled in for each report.
-    rank: Rank,
-    log_sets: NodeSets,
+    /// This field and the next three are the contents of this replica's report. The extension's version, configuration
+    /// and features are filled in for each report.
+    ledger: Ledger,
     witnessed: Option<Rank>,
     extension: Extension,
+    waived: Option<BTreeSet<u32>>,
     /// Whether this replica's report is sent and not delivered yet. A report is valid for whichever view delivers it,
     /// because its sender's rank cannot change while it is in flight.
     report_in_flight: bool,
@@ -98,8 +88,8 @@ pub struct Protocol<T> {
     donor_timeout: Duration,
     /// Bytes of its own updates that are sent and not delivered yet.
     in_flight: usize,
-    /// The log starts at the applied state, and includes `rank.position`.
-    log: Log,
+    /// The snapshot that the state is writing to the directory.
+    saving: Option<Saving>,
     queue: Queue<T>,
     on_loss: LossHandler,
     loss: Option<Loss>,
@@ -111,19 +101,20 @@ pub struct Protocol<T> {
 impl<T> Protocol<T> {
     /// `seed` must be random, and `clock` is the time in nanoseconds since 1970.
     pub fn new(me: Member, seed: u64, clock: u64, options: ReplicaOptions) -> Protocol<T> {
-        let waits_for_all = options.waits_for_all.unwrap_or(options.saved.is_some());
-        let version = options.saved.unwrap_or_else(|| Version::at(Position { index: 0, digest: seed }));
+        let outlives_restarts = options.saved.is_some() || options.directory.is_some();
+        let waits_for_all = options.waits_for_all.unwrap_or(outlives_restarts);
+        let version = match options.saved {
+            Some(version) => version,
+            None if options.initial_state_counts => Version::of_initial_state(seed),
+            None => Version::at(Position { index: 0, digest: seed }),
+        };
         Protocol {
             me,
             cluster: Cluster::default(),
             quorate: true,
             phase: Phase::Forming(Forming::default()),
-            // A saved state may lack entries that its node acknowledged after saving it, so it ranks like an initial
-            // state.
-            rank: Rank { epoch: Epoch::default(), position: version.position },
-            log_sets: NodeSets::default(),
+            ledger: Ledger::new(version.clone()),
             witnessed: None,
-            log: Log::new(version.clone()),
             extension: Extension {
                 incarnation: seed,
                 started: clock,
@@ -132,18 +123,28 @@ impl<T> Protocol<T> {
                 last_history: 0,
                 version,
                 configuration: None,
+                features: None,
             },
+            waived: None,
             report_in_flight: false,
             restart_is_due: false,
             report_timeout: forming::REPORT_TIMEOUT,
             donor_timeout: DONOR_TIMEOUT,
             in_flight: 0,
+            saving: None,
             queue: Queue::new(seed),
             on_loss: options.on_loss,
             loss: None,
             lease: options.lease.map(Lease::new),
             frame: Vec::new(),
         }
+    }
+
+    /// Continues from the contents of a directory. It must be called before the first event.
+    pub fn recover(&mut self, recovered: Recovered, now: Instant) {
+        self.extension.last_epoch = recovered.standing.promised;
+        self.extension.last_history = recovered.standing.last_history;
+        self.ledger.recover(recovered, now);
     }
 
     /// Wraps the state with which this replica starts.
@@ -157,13 +158,18 @@ impl<T> Protocol<T> {
 
     /// The version of the applied state.
     pub fn version(&self) -> &Version {
-        self.log.start()
+        self.ledger.log().start()
     }
 
     /// The participants of its view.
     pub fn members(&self) -> impl Iterator<Item = ReplicaId> + Clone + '_ {
         let view = if let Phase::Active(active) = &self.phase { Some(&active.view) } else { None };
         view.into_iter().flat_map(|view| view.participants.values().copied())
+    }
+
+    /// Whether each participant of its view has a directory.
+    pub fn is_durable(&self) -> bool {
+        matches!(&self.phase, Phase::Active(active) if active.view.is_durable())
     }
 
     /// The last loss since the previous call.
@@ -177,6 +183,14 @@ impl<T> Protocol<T> {
             lease.on_request(LeaseRequest::Renew, now);
         }
         self.queue.push(update, deadline, caller);
+    }
+
+    /// Lets the next view form without the absent nodes for which the group waits.
+    pub fn stop_waiting(&mut self) {
+        if let Phase::Blocked(Wait::AbsentNodes(nodes)) = &self.phase {
+            self.waived = Some(nodes.iter().copied().collect());
+            self.restart_is_due = true;
+        }
     }
 
     pub fn set_quorate(&mut self, quorate: bool) {
@@ -198,9 +212,23 @@ impl<T> Protocol<T> {
         change(&mut self.cluster);
         // A ring with unlisted nodes changes the cluster's size. A report in flight still has the previous size.
         self.restart_is_due |= self.report_in_flight && self.cluster.nodes != nodes;
-        self.phase = Phase::Forming(Forming::default());
+        self.start_forming();
         // A membership event lists at most 128 members, so this replica can be missing from it.
         self.cluster.members.contains(&self.me).then_some(()).ok_or(Error::Stopped("the group has too many members"))
+    }
+
+    fn start_forming(&mut self) {
+        self.phase = Phase::Forming(Forming::default());
+        if let Some(jobs) = self.ledger.jobs() {
+            jobs.discard_transfers();
+        }
+    }
+
+    /// Whether the next event may be passed on. If not, that changes after a result of the disk or the end of a snapshot.
+    pub fn can_receive(&self) -> bool {
+        let Some(storage) = &self.ledger.storage else { return true };
+        let is_overrun = self.saving.is_some() && self.ledger.log().bytes() > BUFFERED_MAX;
+        storage.backlog() < BACKLOG_MAX && !is_overrun && !matches!(self.phase, Phase::Deferred(_))
     }
 
     pub fn on_message(&mut self, sender: Member, bytes: &[u8], now: Instant) -> Result<()> {
@@ -208,49 +236,45 @@ impl<T> Protocol<T> {
         // All members ignore the same messages: those of a later release or of a program that is no replica, and those
         // of a sender beyond the 128 listed members.
         let Some(frame) = Frame::decode(bytes).filter(|_| is_member) else { return Ok(()) };
-        if let (Frame::Entry { update: Some(update), .. }, true) = (&frame, sender == self.me) {
-            self.in_flight = self.in_flight.saturating_sub(update.len());
+        if sender == self.me {
+            self.on_own_frame(&frame);
         }
-        let (active, frame) = match (&mut self.phase, frame) {
-            (_, Frame::Restart) => return self.on_change(|_| {}),
-            (_, Frame::Close) => return self.on_close(now),
-            (_, Frame::Report(report)) => return self.on_report(sender, *report, now),
-            (Phase::Active(active), frame) => (&mut **active, frame),
-            _ => return Ok(()),
-        };
-        let Active { view, reception, donation, .. } = active;
-        let Some(&author) = view.participants.get(&sender) else { return Ok(()) };
-        let is_overrun = reception.as_ref().is_some_and(|reception| reception.log.bytes() > RECEPTION_MAX);
-        let log = reception.as_mut().map_or(&mut self.log, |reception| &mut reception.log);
+        if self.cluster.is_transitional {
+            return Ok(());
+        }
         match frame {
-            Frame::Entry { .. } if is_overrun => return Err(Error::Stopped("too many updates wait for its snapshot")),
-            Frame::Entry { id, update } => log.push(Entry::new(id, author, update)),
-            Frame::Ack(index) if index > log.end().index => return Err(Error::Stopped("it has missed an update")),
-            Frame::Ack(index) => {
-                view.on_ack(sender, index);
-                if view.held_by_all().is_some() {
-                    self.report_timeout = forming::REPORT_TIMEOUT;
-                }
-                self.raise_rank();
-            }
-            Frame::Request if view.donor == self.me => donation.request(),
-            Frame::Chunk { .. } if sender == self.me => donation.on_chunk(),
-            Frame::Chunk { total, offset, data } => {
-                reception.iter_mut().for_each(|it| it.on_chunk(total, offset, data, now))
-            }
-            Frame::Failure(reason) => reception.iter_mut().for_each(|it| it.on_failure(reason, now)),
-            Frame::Request | Frame::Report(_) | Frame::Restart | Frame::Close => {}
+            Frame::Restart => self.on_change(|_| {}),
+            Frame::Close => self.on_close(now),
+            Frame::Report(report) => self.on_report(sender, *report, now),
+            frame => self.on_frame_of_view(sender, frame, now),
+        }
+    }
+
+    fn on_own_frame(&mut self, frame: &Frame<'_>) {
+        match frame {
+            Frame::Entry { update: Some(update), .. } => self.in_flight = self.in_flight.saturating_sub(update.len()),
+            Frame::Report(_) => self.report_in_flight = false,
+            _ => {}
+        }
+    }
+
+    fn on_frame_of_view(&mut self, sender: Member, frame: Frame<'_>, now: Instant) -> Result<()> {
+        let Phase::Active(active) = &mut self.phase else { return Ok(()) };
+        let is_ack = matches!(frame, Frame::Ack(_));
+        active.on_frame(sender, frame, &mut self.ledger, now)?;
+        active.try_adopt(&mut self.ledger, &mut self.queue, now);
+        if is_ack && active.view.held_by_all().is_some() {
+            self.report_timeout = forming::REPORT_TIMEOUT;
         }
         Ok(())
     }
 
     fn on_report(&mut self, sender: Member, report: Report, now: Instant) -> Result<()> {
-        self.report_in_flight &= sender != self.me;
         if matches!(&self.phase, Phase::Outside) || matches!(&self.phase, Phase::Active(it) if it.view.is_partial()) {
             // A member that was left out has reported, so it was only slow. Double the timeout: if snapshots take long,
             // each donor would otherwise be left out in turn, and its return would abort the next donor's transfer.
             self.report_timeout = self.report_timeout.saturating_mul(2);
-            self.phase = Phase::Forming(Forming::default());
+            self.start_forming();
         }
         let Phase::Forming(forming) = &mut self.phase else { return Ok(()) };
         forming.add(sender, report, self.report_timeout, now);
@@ -276,68 +300,65 @@ impl<T> Protocol<T> {
             Phase::Forming(forming) => View::form(forming.reports(), &self.cluster).ok(),
             Phase::Outside => return Ok(()),
             Phase::Active(active) if active.view.roster.is_some() => return Ok(()),
-            Phase::Active(_) | Phase::Blocked(_) => None,
+            Phase::Active(_) | Phase::Blocked(_) | Phase::Deferred(_) => None,
         };
         match view {
             Some(view) if view.participants.contains_key(&self.me) => return self.enter(view, now),
             Some(_) => self.phase = Phase::Outside,
-            None => self.phase = Phase::Forming(Forming::default()),
+            None => self.start_forming(),
         }
         Ok(())
     }
 
     fn enter(&mut self, view: View, now: Instant) -> Result<()> {
-        let base = view.base.position;
-        let has_base = self.log.contains(base);
-        for loss in view.shared_loss().into_iter().chain(view.loss_of(self.log.start()).filter(|_| !has_base)) {
-            // The panic hook has printed the message of a panic, here and in `advance`.
-            let answer = catch_unwind(AssertUnwindSafe(|| (self.on_loss)(&loss)));
-            if answer.map_err(|_| Error::Stopped("its loss handler has panicked"))? == OnLoss::Stop {
-                return Err(Error::Lost(Box::new(loss)));
-            }
-            self.loss = Some(loss);
+        let mut losses = Vec::from_iter(view.shared_loss());
+        if !self.ledger.log().contains(view.base.position) {
+            losses.extend(view.loss_of(self.version()));
+        }
+        if !losses.is_empty() && self.saving.is_some() {
+            self.phase = Phase::Deferred(Box::new(view));
+            return Ok(());
+        }
+        for loss in losses {
+            self.report_loss(loss)?;
         }
         self.lease.iter_mut().for_each(Lease::on_view);
+        self.waived = None;
         self.witnessed = Some(view.base);
         self.extension.last_epoch = self.extension.last_epoch.max(view.epoch);
         self.extension.last_history = view.roster.as_ref().map_or(self.extension.last_history, |it| it.history);
-        let mut reception = (!has_base).then(|| Reception::new(base, view.format(), now));
-        if has_base {
-            self.log.truncate(base.index);
-            self.queue.resend_missing(&self.log);
-        } else {
+        if let Some(storage) = &mut self.ledger.storage {
+            storage.promise(self.extension.last_epoch, self.extension.last_history);
+        }
+
+        let mut active = Active::new(self.me, view, &self.ledger, now);
+        if active.reception().is_some_and(|reception| reception.needs_snapshot()) {
             self.queue.fail_sent_updates();
         }
-        if let Some(entry) = view.first_entry() {
-            reception.as_mut().map_or(&mut self.log, |reception| &mut reception.log).push(entry);
-        }
-        self.phase = Phase::Active(Box::new(Active { view, reception, donation: Donation::Idle, sent_ack: None }));
-        self.raise_rank();
+        active.try_adopt(&mut self.ledger, &mut self.queue, now);
+        self.phase = Phase::Active(Box::new(active));
         Ok(())
     }
 
-    /// Once this replica holds the view's log, its rank is the view's highest acknowledged position, or else the view's
-    /// base.
-    fn raise_rank(&mut self) {
-        let Phase::Active(active) = &self.phase else { return };
-        let Active { view, reception: None, .. } = &**active else { return };
-        let acknowledged = view.acknowledged.and_then(|index| self.log.position(index));
-        (self.rank, self.log_sets) = match acknowledged {
-            Some(position) => (Rank { epoch: view.epoch, position }, view.sets().clone()),
-            None => (view.base, view.base_sets().clone()),
-        };
+    fn report_loss(&mut self, loss: Loss) -> Result<()> {
+        // The panic hook has printed the message of a panic.
+        let answer = catch_unwind(AssertUnwindSafe(|| (self.on_loss)(&loss)));
+        if answer.map_err(|_| Error::Stopped("its loss handler has panicked"))? == OnLoss::Stop {
+            return Err(Error::Lost(Box::new(loss)));
+        }
+        self.loss = Some(loss);
+        Ok(())
     }
 
     /// Performs the steps that need the application's state: restores it, applies committed entries, and takes a
-    /// requested snapshot. Fails if the state panics, and the replica must then stop.
+    /// requested snapshot in memory. Fails if the state panics, and the replica must then stop.
     pub fn advance<S: StateMachine>(
         &mut self,
         current: &mut Current<S>,
         now: Instant,
         finish: impl FnMut(Call<T>, Outcome<S::Output>),
     ) -> Result<()> {
-        current.has_panicked |= catch_unwind(AssertUnwindSafe(|| self.call_state(current, now, finish))).is_err();
-        current.intact().map(drop)
+        current.call(|current| self.call_state(current, now, finish))
     }
 
     fn call_state<S: StateMachine>(
@@ -346,34 +367,89 @@ impl<T> Protocol<T> {
         now: Instant,
         mut finish: impl FnMut(Call<T>, Outcome<S::Output>),
     ) {
-        if let Phase::Active(active) = &mut self.phase {
-            if let Some(log) = active.reception.as_mut().and_then(|it| it.restore(&mut current.state, now)) {
-                (self.log, active.reception, self.donor_timeout) = (log, None, DONOR_TIMEOUT);
-                (current.restores, current.changes) = (current.restores + 1, current.changes + 1);
-                self.raise_rank();
-            }
-        }
         let Phase::Active(active) = &mut self.phase else { return };
-        let Active { view, reception: None, donation, .. } = &mut **active else { return };
-        while let Some(Entry { id, content }) = self.log.pop_until(view.committed.unwrap_or(0)) {
-            let stamp = self.log.start().stamp();
-            current.changes += u64::from(!matches!(content, Content::Barrier));
-            let outcome = match content {
-                Content::Update { sender, data } => {
-                    Outcome::Applied(current.state.execute(Update::new(&data, sender, stamp)))
-                }
-                Content::Barrier => Outcome::Passed(current.restores),
-                Content::Roster(roster) => {
-                    current.state.set_members(&roster.members, stamp);
-                    continue;
-                }
-            };
-            if let Some(call) = self.queue.take(id) {
+        if active.try_restore(&mut self.ledger, current, now) {
+            self.donor_timeout = DONOR_TIMEOUT;
+            // The replica may have expected to get the missed entries instead.
+            self.queue.fail_sent_updates();
+        }
+        if !active.holds_log() {
+            return;
+        }
+        while let Some(entry) = self.ledger.pop_until(active.view.committed.unwrap_or(0)) {
+            let Some(outcome) = current.apply(&entry, self.ledger.log().start()) else { continue };
+            if let Some(call) = self.queue.take(entry.id) {
                 finish(call, outcome);
             }
         }
-        current.version.clone_from(self.log.start());
-        donation.prepare(&current.state, &self.log, view.base.position.index, view.format());
+        current.version.clone_from(self.ledger.log().start());
+        if self.ledger.storage.is_none() && active.must_donate_snapshot() {
+            active.donate(&current.state, self.ledger.log());
+        }
+    }
+
+    /// Returns true if the state is to write a snapshot to the directory now. Its bytes go to `extend_snapshot`, and its
+    /// result to `end_snapshot`. In between, the protocol can do everything except `advance`.
+    pub fn begin_snapshot(&mut self, now: Instant) -> bool {
+        if let Phase::Active(active) = &mut self.phase {
+            self.saving = Saving::begin(self.me, active, &mut self.ledger, now);
+        }
+        self.saving.is_some()
+    }
+
+    /// Returns false if the snapshot is no longer needed.
+    pub fn extend_snapshot(&mut self, bytes: Vec<u8>) -> bool {
+        let active = if let Phase::Active(active) = &self.phase { Some(&**active) } else { None };
+        self.saving.as_mut().is_some_and(|saving| saving.extend(bytes, active, &mut self.ledger))
+    }
+
+    /// After an error, the replica must stop.
+    pub fn end_snapshot(&mut self, result: io::Result<()>, now: Instant) -> Result<()> {
+        let active = if let Phase::Active(active) = &mut self.phase { Some(&mut **active) } else { None };
+        if let Some(saving) = self.saving.take() {
+            saving.end(result, active, &mut self.ledger, now);
+        }
+        match std::mem::replace(&mut self.phase, Phase::Outside) {
+            Phase::Deferred(view) => return self.enter(*view, now),
+            phase => self.phase = phase,
+        }
+        Ok(())
+    }
+
+    /// The bytes that wait to be written to snapshot files.
+    pub fn snapshot_backlog(&self) -> usize {
+        self.ledger.storage.as_ref().map_or(0, |storage| storage.jobs.backlog())
+    }
+
+    /// Why the state has failed to write the snapshot that its directory needs.
+    pub fn snapshot_failure(&self) -> Option<Error> {
+        let reason = self.ledger.storage.as_ref()?.compaction.failure()?;
+        Some(Error::Storage(format!("its snapshot has failed: {reason}")))
+    }
+
+    /// The next batch for the log on disk. Its result goes to `on_done`.
+    pub fn take_batch(&mut self, urgency: Urgency, now: Instant) -> Option<Batch> {
+        let applied = self.version().position.index;
+        self.ledger.storage.as_mut()?.take_batch(applied, urgency, now)
+    }
+
+    /// The next job for the directory. Its result goes to `on_done`.
+    pub fn take_job(&mut self) -> Option<Job> {
+        self.ledger.jobs()?.pop()
+    }
+
+    pub fn on_done(&mut self, mut done: Done, now: Instant) {
+        let Some(storage) = &mut self.ledger.storage else { return };
+        match &mut done {
+            Done::Synced { obsolete } => storage.on_synced(std::mem::take(obsolete)),
+            Done::Extended { len } => storage.jobs.on_extended(*len),
+            Done::Sealed { file, size } => storage.on_sealed(*file, *size),
+            Done::Unpacked { .. } | Done::Read { .. } | Done::Recalled { .. } | Done::Removed => {}
+        }
+        if let Phase::Active(active) = &mut self.phase {
+            active.on_done(done, &mut self.ledger, now);
+            active.try_adopt(&mut self.ledger, &mut self.queue, now);
+        }
     }
 
     /// Fails the calls whose time is up, and acts on the leases that have ended.
@@ -397,8 +473,8 @@ impl<T> Protocol<T> {
             self.queue.fail_all(&Error::Unavailable(self.obstacle()));
         }
         if let (Some(lease), Phase::Active(active)) = (&mut self.lease, &self.phase) {
-            let (held, end) = (active.view.held_by_all(), self.log.end().index);
-            self.restart_is_due |= active.reception.is_none() && lease.finds_silence(held, end, now);
+            let (held, end) = (active.view.held_by_all(), self.ledger.log().end().index);
+            self.restart_is_due |= active.holds_log() && lease.finds_silence(held, end, now);
         }
     }
 
@@ -420,10 +496,11 @@ impl<T> Protocol<T> {
     /// Succeeds if the replica is current and accepts updates; otherwise the error says why not.
     pub fn readiness(&self) -> Result<()> {
         if let (Phase::Active(active), true) = (&self.phase, self.quorate) {
-            match &active.reception {
-                Some(Reception { failure: Some(reason), .. }) => return Err(Error::Transfer(reason.clone())),
-                None if active.view.committed.is_some() => return Ok(()),
-                _ => {}
+            if let Some(reason) = active.reception().and_then(|reception| reception.failure.as_ref()) {
+                return Err(Error::Transfer(reason.clone()));
+            }
+            if active.holds_log() && active.view.committed.is_some() {
+                return Ok(());
             }
         }
         Err(Error::Unavailable(self.obstacle()))
@@ -431,80 +508,102 @@ impl<T> Protocol<T> {
 
     /// The reason why pending calls have no result yet.
     pub fn obstacle(&self) -> Wait {
-        let members = match &self.phase {
-            _ if !self.quorate => return Wait::Quorum,
-            Phase::Blocked(wait) => return wait.clone(),
-            Phase::Outside => return Wait::Daemon,
-            Phase::Forming(forming) => self.cluster.silent(forming.reports()),
-            Phase::Active(active) if active.reception.is_some() => return Wait::Snapshot(active.view.donor),
-            Phase::Active(active) if active.view.committed >= Some(self.log.end().index) => return Wait::Daemon,
-            Phase::Active(active) => active.view.behind(self.log.end().index),
-        };
-        // If this replica's own message has not come back, the others cannot be blamed.
-        if members.is_empty() || members.contains(&self.me) {
-            Wait::Daemon
-        } else {
-            Wait::Replicas(members)
+        if !self.quorate {
+            return Wait::Quorum;
+        }
+        match &self.phase {
+            Phase::Blocked(wait) => wait.clone(),
+            Phase::Outside => Wait::Daemon,
+            Phase::Deferred(_) => Wait::State,
+            Phase::Active(active) => active.obstacle(&self.ledger).unwrap_or(Wait::Daemon),
+            Phase::Forming(forming) => {
+                let silent = self.cluster.silent(forming.reports());
+                // If this replica's own report has not come back, the others cannot be blamed.
+                if silent.is_empty() || silent.contains(&self.me) {
+                    return Wait::Daemon;
+                }
+                Wait::Replicas(silent)
+            }
         }
     }
 
     /// Sends pending messages until `send` refuses one by returning false. Returns false if that happened, and true
     /// otherwise.
     pub fn flush(&mut self, now: Instant, mut send: impl FnMut(&[u8]) -> Result<bool>) -> Result<bool> {
+        let mut buffer = std::mem::take(&mut self.frame);
         // This becomes false once `send` has refused a message, so that no later message overtakes that one.
         let mut is_open = true;
         let mut offer = |frame: Frame<'_>| -> Result<bool> {
-            self.frame.clear();
-            frame.encode(&mut self.frame);
-            is_open = is_open && send(&self.frame)?;
+            if is_open {
+                buffer.clear();
+                frame.encode(&mut buffer);
+                is_open = send(&buffer)?;
+            }
             Ok(is_open)
         };
-        self.restart_is_due = self.restart_is_due && !offer(Frame::Restart)?;
+        if self.restart_is_due && offer(Frame::Restart)? {
+            self.restart_is_due = false;
+        }
+        self.send_for_next_view(&mut offer, now)?;
+        self.send_in_view(&mut offer, now)?;
+        self.frame = buffer;
+        Ok(is_open)
+    }
+
+    fn send_for_next_view(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
+        // The number of nodes is not known before the first ring event.
+        let can_report = !self.report_in_flight && self.cluster.nodes > 0 && !self.cluster.is_transitional;
         match &mut self.phase {
             Phase::Forming(forming) if forming.reports().contains_key(&self.me) => {
-                if forming.must_close(&self.cluster, now) && offer(Frame::Close)? {
+                let must_close = forming.must_close(&self.cluster, now);
+                if must_close && offer(Frame::Close)? {
                     forming.mark_closed();
                 }
             }
-            // Before the first ring event, the number of nodes is not known.
-            Phase::Forming(_) | Phase::Outside if !self.report_in_flight && self.cluster.nodes > 0 => {
-                let version = self.log.version(self.rank.position.index);
-                let (listed, log_sets) = (self.cluster.listed.clone(), self.log_sets.clone());
-                let configuration = Some(Configuration { listed, log_sets });
-                let extension = Some(Extension { version, configuration, ..self.extension.clone() });
-                let report =
-                    Report { rank: self.rank, witnessed: self.witnessed, nodes: self.cluster.nodes, extension };
-                self.report_in_flight = offer(Frame::Report(Box::new(report)))?;
+            Phase::Forming(_) | Phase::Outside if can_report => {
+                self.report_in_flight = offer(Frame::Report(Box::new(self.report())))?;
             }
-            Phase::Forming(_) | Phase::Outside | Phase::Blocked(_) => {}
-            Phase::Active(active) => match &mut **active {
-                Active { reception: Some(reception), .. } => {
-                    if reception.must_request(now) && offer(Frame::Request)? {
-                        reception.mark_requested(now);
-                    } else if reception.silence(now) >= self.donor_timeout && offer(Frame::Restart)? {
-                        self.donor_timeout = self.donor_timeout.saturating_mul(2);
-                    }
-                }
-                Active { view, donation, sent_ack, .. } => {
-                    let end = self.log.end().index;
-                    if *sent_ack == view.ack_of(self.me) && *sent_ack < Some(end) && offer(Frame::Ack(end))? {
-                        *sent_ack = Some(end);
-                    }
-                    let may_send = self.quorate && self.log.bytes() < UNCOMMITTED_MAX;
-                    let share = IN_FLIGHT_MAX / self.cluster.members.len().max(1);
-                    while let Some(call) = self.queue.next_unsent().filter(|_| may_send && self.in_flight < share) {
-                        if !offer(Frame::Entry { id: call.id, update: call.update.as_deref() })? {
-                            break;
-                        }
-                        self.in_flight += call.len();
-                        self.queue.mark_sent();
-                    }
-                    while donation.next_frame().map_or(Ok(false), &mut offer)? {
-                        donation.mark_sent();
-                    }
-                }
-            },
+            _ => {}
         }
-        Ok(is_open)
+        Ok(())
+    }
+
+    fn report(&self) -> Report {
+        let rank = self.ledger.rank();
+        let configuration = Configuration { listed: self.cluster.listed.clone(), log_sets: self.ledger.sets().clone() };
+        let extension = Extension {
+            version: self.ledger.log().version(rank.position.index),
+            configuration: Some(configuration),
+            features: Some(Features { has_directory: self.ledger.storage.is_some(), waived: self.waived.clone() }),
+            ..self.extension.clone()
+        };
+        Report { rank, witnessed: self.witnessed, nodes: self.cluster.nodes, extension: Some(extension) }
+    }
+
+    fn send_in_view(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
+        let Phase::Active(active) = &mut self.phase else { return Ok(()) };
+        if !active.send_promise(&self.ledger, offer)? {
+            return Ok(());
+        }
+        if !active.holds_log() {
+            let silence = active.send_request(offer, now)?;
+            if silence >= self.donor_timeout && offer(Frame::Restart)? {
+                self.donor_timeout = self.donor_timeout.saturating_mul(2);
+            }
+            return Ok(());
+        }
+        active.send_ack(&self.ledger, offer)?;
+
+        let may_send = self.quorate && self.ledger.log().bytes() < UNCOMMITTED_MAX;
+        let share = IN_FLIGHT_MAX / self.cluster.members.len().max(1);
+        while may_send && self.in_flight < share {
+            let Some(call) = self.queue.next_unsent() else { break };
+            if !offer(Frame::Entry { id: call.id, update: call.update.as_deref() })? {
+                break;
+            }
+            self.in_flight += call.len();
+            self.queue.mark_sent();
+        }
+        active.send_donation(&mut self.ledger, offer)
     }
 }

@@ -58,6 +58,11 @@ impl<T> Queue<T> {
     /// Called when a new view continues `log`. All members have dropped the entries that `log` lacks, so the calls for
     /// those entries are queued for sending again.
     pub fn resend_missing(&mut self, log: &Log) {
+        // An earlier view may have queued a call for sending again, although the log of a member that was absent then
+        // has its entry.
+        while self.unsent.front().is_some_and(|call| call.was_sent) {
+            self.mark_sent();
+        }
         let kept = BTreeSet::from_iter(log.until(u64::MAX).map(|entry| entry.id));
         let missing = self.sent.iter().position(|call| !kept.contains(&call.id)).unwrap_or(self.sent.len());
         self.sent.drain(missing..).rev().for_each(|call| self.unsent.push_front(call));

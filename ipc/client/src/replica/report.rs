@@ -56,6 +56,15 @@ pub struct Extension {
     pub version: Version,
     /// `None` from a replica of release 0.4.0.
     pub configuration: Option<Configuration>,
+    /// `None` from a replica of release 0.6.0 or earlier, which also lacks the frames from `Frame::Ask` on.
+    pub features: Option<Features>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Features {
+    pub has_directory: bool,
+    /// The absent nodes for which its application has stopped waiting, if it has.
+    pub waived: Option<BTreeSet<u32>>,
 }
 
 /// The nodes that a replica's daemon lists now, and those under which its log was written.
@@ -84,6 +93,16 @@ impl Report {
 
     pub fn log_sets(&self) -> Option<&NodeSets> {
         Some(&self.extension.as_ref()?.configuration.as_ref()?.log_sets)
+    }
+
+    pub fn features(&self) -> Option<&Features> {
+        self.extension.as_ref()?.features.as_ref()
+    }
+
+    /// Whether its sender's own initial state counts, and is still its state. That version's digest is the incarnation.
+    pub fn offers_initial_state(&self) -> bool {
+        let Some(Extension { version, incarnation, .. }) = &self.extension else { return false };
+        version.is_initial_state() && version.position.digest == *incarnation
     }
 
     /// Its version, if that can be compared with those of other histories.

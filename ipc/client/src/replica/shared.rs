@@ -12,6 +12,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Condvar, Mutex};
 
 use super::current::Current;
+use super::disk::Opened;
 use super::embedding::{Notice, Observer};
 use super::lease::LeaseRequest;
 use super::lock::Lock;
@@ -62,6 +63,8 @@ pub struct Inbox<O> {
     requests: Vec<Request<O>>,
     /// The latest request for the lease. It takes effect before `requests`.
     lease: Option<LeaseRequest>,
+    /// Whether the application has asked to stop waiting for absent nodes.
+    stops_waiting: bool,
     /// The calls without a result.
     pending: Load,
     /// The last time that a call ended, or that the replica's thread had no call in progress.
@@ -116,9 +119,10 @@ impl<O> Inbox<O> {
     }
 
     /// Whether the replica's thread has not called `exchange` for `STALLED_AFTER`. The status then reports
-    /// `Wait::State`.
+    /// `Wait::State`, unless the thread is still loading the directory.
     fn is_held_up(&self) -> bool {
-        !self.is_closed && self.exchanged_at.elapsed() >= STALLED_AFTER
+        let is_loading = self.status.changes == 0 && self.status.waiting == Some(Wait::Directory);
+        !self.is_closed && !is_loading && self.exchanged_at.elapsed() >= STALLED_AFTER
     }
 
     /// Updates `status` from the protocol and the replica's thread. Returns true if the state or a field other than the
@@ -126,15 +130,18 @@ impl<O> Inbox<O> {
     fn update_status<T>(&mut self, protocol: &mut Protocol<T>, progress: &Progress<'_>, now: Instant) -> bool {
         let Progress { state_changes, refresh_error, .. } = *progress;
         let transfer_error = self.readiness.as_ref().err().filter(|error| matches!(error, Error::Transfer(_)));
-        let retrying = transfer_error.or(refresh_error).cloned();
+        let retrying = transfer_error.or(refresh_error).cloned().or_else(|| protocol.snapshot_failure());
         let is_stalled = self.readiness.is_err() || now.duration_since(self.progressed) >= STALLED_AFTER;
         let (waiting, loss, status) = (is_stalled.then(|| protocol.obstacle()), protocol.take_loss(), &mut self.status);
-        let has_other_members = !protocol.members().eq(status.members.iter().copied());
+        let is_durable = protocol.is_durable();
+        let has_other_members =
+            !protocol.members().eq(status.members.iter().copied()) || is_durable != status.is_durable;
         let has_other_reasons = waiting != status.waiting || retrying != status.retrying;
         let has_changed =
             has_other_members || has_other_reasons || loss.is_some() || state_changes != self.state_changes;
         if has_other_members {
             status.members = protocol.members().collect();
+            status.is_durable = is_durable;
         }
         status.id = protocol.id();
         status.version.clone_from(protocol.version());
@@ -164,26 +171,32 @@ impl<S: StateMachine> Shared<S> {
     pub fn new<T>(
         protocol: &Protocol<T>,
         state: S,
+        directory: Option<&Opened>,
         has_details: bool,
         observer: Option<Observer>,
     ) -> Result<Shared<S>> {
         let wakeup = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
+        let obstacle = if directory.is_some() { Wait::Directory } else { protocol.obstacle() };
         let status = Status {
             id: protocol.id(),
             members: Vec::new(),
             version: protocol.version().clone(),
-            waiting: Some(protocol.obstacle()),
+            waiting: Some(obstacle.clone()),
             loss: None,
             retrying: None,
             failure: None,
+            directory: directory.map(|opened| opened.found),
+            damage: directory.and_then(|opened| opened.damage.clone()),
+            is_durable: false,
             changes: 0,
         };
         let inbox = Inbox {
             requests: Vec::new(),
             lease: None,
+            stops_waiting: false,
             pending: Load::default(),
             progressed: Instant::now(),
-            readiness: protocol.readiness(),
+            readiness: Err(Error::Unavailable(obstacle)),
             status,
             state_changes: 0,
             exchanged_at: Instant::now(),
@@ -255,6 +268,22 @@ impl<S: StateMachine> Shared<S> {
         self.inbox.lock().lease = Some(request);
     }
 
+    pub fn stop_waiting(&self) -> Result<()> {
+        let mut inbox = self.inbox.lock();
+        if inbox.is_closed {
+            return inbox.readiness.clone();
+        }
+        if !matches!(inbox.status.waiting, Some(Wait::AbsentNodes(_))) {
+            return Err(Error::Invalid(
+                "the replica does not wait for absent nodes: its status says what it waits for",
+            ));
+        }
+        inbox.stops_waiting = true;
+        drop(inbox);
+        self.wake();
+        Ok(())
+    }
+
     /// Runs one attempt, and wakes the replica's thread if a request is queued for it.
     pub fn attempt<R>(&self, attempt: impl FnOnce(&mut Inbox<S::Output>) -> Option<R>) -> Option<R> {
         let mut inbox = self.inbox.lock();
@@ -310,6 +339,7 @@ impl<S: StateMachine> Shared<S> {
             inbox.status.failure = Some(error.clone());
             inbox.readiness = Err(error);
             inbox.status.members.clear();
+            inbox.status.is_durable = false;
             inbox.status.waiting = None;
             inbox.status.retrying = None;
         }
@@ -332,6 +362,9 @@ impl<S: StateMachine> Shared<S> {
         inbox.exchanged_at = now;
         if let Some(request) = inbox.lease.take() {
             protocol.request_lease(request, now);
+        }
+        if std::mem::take(&mut inbox.stops_waiting) {
+            protocol.stop_waiting();
         }
         for Request { update, deadline, caller } in inbox.requests.drain(..) {
             protocol.submit(update, deadline, caller, now);

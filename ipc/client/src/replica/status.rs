@@ -21,14 +21,34 @@ pub struct Status {
     pub waiting: Option<Wait>,
     /// The last loss in which it has taken part.
     pub loss: Option<Loss>,
-    /// The error of a step that it keeps repeating: a state transfer, or reading the nodelist again. Until the second
-    /// has succeeded, the replica works with the previous nodelist.
+    /// The error of a step that it keeps repeating: a state transfer, a snapshot for its directory, or reading the
+    /// nodelist again. Until the last has succeeded, the replica works with the previous nodelist.
     pub retrying: Option<Error>,
     /// Why it has stopped. It has then left the group for good, and its updates fail with this error.
     pub failure: Option<Error>,
+    /// What it has found in its [directory](crate::ReplicaOptions::directory) at its start; `None` without one.
+    pub directory: Option<Found>,
+    /// With [`Found::Damaged`]: what was damaged, and where the files are kept.
+    pub damage: Option<String>,
+    /// Whether each of the `members` has a directory, and has a node of its own. Only then does an update survive the
+    /// restart of all replicas.
+    pub is_durable: bool,
     /// Counts the changes of the state and of the fields above, except `failure`. A read advances the position in
     /// `version`, but does not count.
     pub(super) changes: u64,
+}
+
+/// The condition of a replica's directory at its start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Found {
+    /// It has had a state, from which the replica continues.
+    Intact,
+    /// It was missing, or has had no state. That is expected only at the node's first start. The replica gets the state
+    /// from the others.
+    Empty,
+    /// Its files were damaged, and have been moved to a subdirectory. The replica gets the state from the others.
+    Damaged,
 }
 
 /// What a replica waits for.
@@ -45,7 +65,7 @@ pub enum Wait {
         nodes: u64,
     },
     /// A replica on one of these nodes may have newer updates than any replica that is present. The list is empty if
-    /// the configuration has no node ids.
+    /// the configuration has no node ids. [`Replica::stop_waiting`](crate::Replica::stop_waiting) ends the wait.
     AbsentNodes(Vec<u32>),
     /// These replicas are in the group but do not answer, and the others are too few without them.
     Replicas(Vec<Member>),
@@ -55,11 +75,18 @@ pub enum Wait {
     Daemon,
     /// A method of the local state, or a read of it, has not returned.
     State,
+    /// Each of these replicas says that its [initial state counts](crate::ReplicaOptions::initial_state_counts).
+    InitialStates(Vec<Member>),
+    /// The given member has yet to send the updates that this replica has missed.
+    Updates(Member),
+    /// The replica is loading its directory, or a write to it has not been synced yet.
+    Directory,
 }
 
 impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const WARNING: &str = "which may have newer updates: bring it back, and do not restart the running replicas";
+        const WARNING: &str = "which may have newer updates: bring it back, and do not restart the running replicas; \
+             if it is gone for good, let a program call stop_waiting";
         match self {
             Wait::Quorum => write!(f, "quorum: check `evensong status`"),
             Wait::MoreReplicas { present, nodes } => {
@@ -73,6 +100,13 @@ impl fmt::Display for Wait {
             Wait::Snapshot(donor) => write!(f, "a snapshot from {donor}"),
             Wait::Daemon => write!(f, "the local daemon or its ring: check `evensong status`"),
             Wait::State => write!(f, "a method or a read of its own state to return"),
+            Wait::InitialStates(members) => write!(
+                f,
+                "a single initial state: {} each say that theirs counts, so restart all but one without that option",
+                list(members, " and ")
+            ),
+            Wait::Updates(donor) => write!(f, "the updates that it has missed, from {donor}"),
+            Wait::Directory => write!(f, "the disk of its directory"),
         }
     }
 }

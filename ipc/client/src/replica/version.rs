@@ -26,6 +26,8 @@ use crate::Error;
 const ANCESTORS_MAX: usize = 8;
 /// The first word of the text form, which names its format.
 const FORMAT: &str = "v1";
+/// The history of an initial state that counts. Every real history has a higher id.
+const INITIAL_HISTORY: u64 = 1;
 
 /// Orders the views (memberships of the replicas) of one history that have had a majority. Ring sequence numbers can
 /// order them because any two such views share a node, and a node's ring sequence numbers only increase. `ring` is the
@@ -87,6 +89,29 @@ impl Version {
     pub(super) fn at(position: Position) -> Version {
         let written = if position.index > 0 { position } else { Position::default() };
         Version { position, tip: Tip { written, ..Tip::default() }, ancestors: Arc::default() }
+    }
+
+    /// The version of an initial state that counts. It has one update, so replicas of all releases prefer it to other
+    /// initial states. That update is older than any real one.
+    pub(super) fn of_initial_state(digest: u64) -> Version {
+        let mut version = Version::at(Position { index: 1, digest });
+        version.tip.history = INITIAL_HISTORY;
+        version
+    }
+
+    /// Whether it comes from `of_initial_state`, and has been in no view.
+    pub(super) fn is_initial_state(&self) -> bool {
+        self.tip.history == INITIAL_HISTORY
+    }
+
+    /// Whether its updates began with an initial state that counted.
+    pub(super) fn began_with_initial_state(&self) -> bool {
+        self.ancestors.first().unwrap_or(&self.tip).history == INITIAL_HISTORY
+    }
+
+    /// Whether it has an update besides the one that stands for an initial state.
+    pub(super) fn has_real_updates(&self) -> bool {
+        self.has_updates() && self.last_written().history != INITIAL_HISTORY
     }
 
     pub(super) fn history(&self) -> u64 {

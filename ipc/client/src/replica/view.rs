@@ -29,12 +29,37 @@ pub struct Cluster {
     pub nodes: u64,
     /// The ids of the configured nodes; empty if they are unknown.
     pub listed: BTreeSet<u32>,
+    /// Whether the ring has ended, so that a message may follow a gap. Only a replica with a directory is told.
+    pub is_transitional: bool,
 }
 
 impl Cluster {
     /// The members that have not reported.
     pub fn silent(&self, reports: &Reports) -> Vec<Member> {
         self.members.iter().copied().filter(|member| !reports.contains_key(member)).collect()
+    }
+}
+
+/// Where the participants of a view keep its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Keeping {
+    Memory,
+    /// Some have a directory, but not all, or a node has several replicas.
+    Mixed,
+    Directories,
+}
+
+impl Keeping {
+    fn of(reports: &Reports) -> Keeping {
+        let durable = reports.iter().filter(|(_, report)| report.features().is_some_and(|it| it.has_directory));
+        let nodes = BTreeSet::from_iter(durable.map(|(member, _)| member.node));
+        if nodes.is_empty() {
+            Keeping::Memory
+        } else if nodes.len() < reports.len() {
+            Keeping::Mixed
+        } else {
+            Keeping::Directories
+        }
     }
 }
 
@@ -58,6 +83,14 @@ pub struct View {
     pub committed: Option<u64>,
     /// The last acknowledgement of each member of the group, including those that have not reported.
     acks: BTreeMap<Member, Option<u64>>,
+    /// This replica, and the index up to which it holds the log. That counts before its acknowledgement comes back.
+    own: Option<(Member, u64)>,
+    keeping: Keeping,
+    /// The participants that understand `Frame::Ask`.
+    recent: BTreeSet<Member>,
+    /// The participants that have sent anything in this view, until it is established.
+    promised: BTreeSet<Member>,
+    is_established: bool,
 }
 
 impl View {
@@ -73,10 +106,16 @@ impl View {
         let last = epochs.chain([best.rank.epoch]).fold(Epoch { ring: cluster.ring, count: 0 }, Epoch::max);
         let epoch = Epoch { count: last.count.saturating_add(1), ..last };
         let participants = BTreeMap::from_iter(reports.iter().map(|(member, report)| (*member, report.id(*member))));
+        let keeping = Keeping::of(reports);
         let roster = extensions.map(|extensions| {
             let history = history(&extensions, Some(base_version.history()).filter(|_| terms.is_guaranteed), epoch);
-            Arc::new(Roster { history, epoch, members: participants.values().copied().collect() })
+            // A history yields to any copy with a later update until it has an update of its own (see `version`). That is
+            // right after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
+            let must_prevail = terms.is_guaranteed && keeping == Keeping::Directories && base_version.has_updates();
+            let counts_as_update = must_prevail && history != base_version.history();
+            Arc::new(Roster { history, epoch, members: participants.values().copied().collect(), counts_as_update })
         });
+        let recent = reports.iter().filter(|(_, report)| report.features().is_some());
         Ok(View {
             epoch,
             participants,
@@ -88,7 +127,76 @@ impl View {
             acknowledged: None,
             committed: None,
             acks: cluster.members.iter().map(|member| (*member, None)).collect(),
+            own: None,
+            keeping,
+            recent: recent.map(|(member, _)| *member).collect(),
+            promised: BTreeSet::new(),
+            is_established: keeping == Keeping::Memory,
         })
+    }
+
+    /// Whether each participant has a directory and a node of its own.
+    pub fn is_durable(&self) -> bool {
+        self.keeping == Keeping::Directories
+    }
+
+    /// Whether its participants must promise its epoch. That is so if any of them can outlive a restart.
+    pub fn needs_promises(&self) -> bool {
+        self.keeping != Keeping::Memory
+    }
+
+    /// Whether enough nodes have promised its epoch, so that no other view can have the same one.
+    pub fn is_established(&self) -> bool {
+        self.is_established
+    }
+
+    /// Counts any message that a participant has sent in this view as its promise.
+    pub fn on_promise(&mut self, member: Member) {
+        if self.is_established {
+            return;
+        }
+        self.promised.insert(member);
+        self.is_established = self.is_majority(|member| self.promised.contains(&member));
+    }
+
+    /// The members that have not promised its epoch, while it is not established.
+    pub fn without_promise(&self) -> Vec<Member> {
+        self.acks.keys().copied().filter(|member| !self.promised.contains(member)).collect()
+    }
+
+    /// Whether the nodes whose replicas are all `selected` are a majority of each of its sets.
+    fn is_majority(&self, selected: impl Fn(Member) -> bool) -> bool {
+        let by_node = self.by_node(|member| selected(member).then_some(0));
+        self.terms.sets.iter().all(|set| set.committed(&by_node).is_some())
+    }
+
+    /// A node counts with the lowest index of its replicas, since any of them may represent it in the next view.
+    fn by_node(&self, index_of: impl Fn(Member) -> Option<u64>) -> BTreeMap<u32, Option<u64>> {
+        let mut by_node: BTreeMap<u32, Option<u64>> = BTreeMap::new();
+        for member in self.acks.keys() {
+            let index = index_of(*member);
+            by_node.entry(member.node).and_modify(|least| *least = (*least).min(index)).or_insert(index);
+        }
+        by_node
+    }
+
+    pub fn understands_asks(&self, member: Member) -> bool {
+        self.recent.contains(&member)
+    }
+
+    /// The member to ask for a transfer after `previous`. The members that have the base take turns.
+    pub fn next_donor(&self, previous: Member) -> Option<Member> {
+        let can_donate = |member: &Member| {
+            let holds_log = self.ack_of(*member).is_some();
+            *member == self.donor || holds_log && self.understands_asks(*member)
+        };
+        let others = Vec::from_iter(self.participants.keys().copied().filter(can_donate).filter(|it| *it != previous));
+        others.iter().find(|member| **member > previous).or(others.first()).copied()
+    }
+
+    /// Whether the members that hold the log can commit entries without this one.
+    pub fn commits_without(&self, absent: Member) -> bool {
+        self.is_majority(|member| member != absent && self.ack_of(member).is_some())
     }
 
     /// The sets of a log that ends at its base.
@@ -113,7 +221,9 @@ impl View {
 
     /// The format of its snapshots.
     pub fn format(&self) -> Format {
-        if self.roster.is_some() {
+        if self.recent.len() == self.participants.len() {
+            Format::Current
+        } else if self.roster.is_some() {
             Format::Extended
         } else {
             Format::Plain
@@ -130,14 +240,21 @@ impl View {
     /// The possible loss of updates that concerns all participants. It is `None` if the view's base is certain to have
     /// every committed entry.
     pub fn shared_loss(&self) -> Option<Loss> {
-        (!self.terms.is_guaranteed).then(|| match self.base_version.has_updates() {
-            true => Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent },
-            false => Loss::StartsEmpty { absent: self.terms.absent },
-        })
+        if self.terms.is_guaranteed {
+            return None;
+        }
+        if self.base_version.has_real_updates() {
+            return Some(Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent });
+        }
+        Some(Loss::StartsEmpty { absent: self.terms.absent })
     }
 
     /// The loss of updates that a participant suffers when a snapshot replaces its `own` state, if it loses any.
     pub fn loss_of(&self, own: &Version) -> Option<Loss> {
+        // A program may say at each of its starts that its initial state counts, and the group has taken that over.
+        if own.is_initial_state() && self.base_version.began_with_initial_state() {
+            return None;
+        }
         // `covered` is the index up to which the base of a guaranteed view includes the updates of `own`. If both have
         // the same history, that is the base's last index, because the base has all committed entries of its history.
         // Updates that came through release 0.3.0 may belong to any history. So if `own` is from another history, the
@@ -162,12 +279,22 @@ impl View {
     pub fn on_ack(&mut self, member: Member, index: u64) {
         self.acks.insert(member, Some(index));
         self.acknowledged = self.acknowledged.max(Some(index));
-        // A node counts with the lowest acknowledgement of its replicas, since any of them may represent it in the next
-        // view.
-        let mut by_node: BTreeMap<u32, Option<u64>> = BTreeMap::new();
-        for (member, ack) in &self.acks {
-            by_node.entry(member.node).and_modify(|least| *least = (*least).min(*ack)).or_insert(*ack);
+        self.commit();
+    }
+
+    /// Records that this replica holds the log up to `index`, and that its next report will say so.
+    pub fn on_held(&mut self, me: Member, index: u64) {
+        if self.own != Some((me, index)) {
+            self.own = Some((me, index));
+            self.commit();
         }
+    }
+
+    fn commit(&mut self) {
+        let by_node = self.by_node(|member| match self.own {
+            Some((me, index)) if me == member => Some(index),
+            _ => self.ack_of(member),
+        });
         // Every acknowledgement covers the view's first entry. The earlier sets must commit only that one.
         let sets = &mut self.terms.sets;
         if let [earlier @ .., configured] = &sets[..] {

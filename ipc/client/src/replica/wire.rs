@@ -2,9 +2,10 @@
 //!
 //! Replicas of all releases ignore any bytes after the fields that they know, so extensions are appended.
 
-use super::nodes::{id_fields, take_ids, NodeSet, SETS_MAX};
-use super::report::{Configuration, Extension, Rank, Report};
+use super::nodes::{id_fields, set_fields, take_ids, take_sets};
+use super::report::{Configuration, Extension, Features, Rank, Report};
 use super::version::{Epoch, Position, Version};
+use crate::Member;
 
 const VERSION: u8 = 1;
 /// Bytes in front of an update.
@@ -15,6 +16,22 @@ pub const UPDATE_HEADER: usize = 10;
 const NOT_WITNESSED: Rank =
     Rank { epoch: Epoch { ring: u64::MAX, count: u64::MAX }, position: Position { index: u64::MAX, digest: 0 } };
 
+/// What a replica needs to get the base of a view. It is sent as three fields: 0, 0 and 0, or 1 and the position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    Snapshot,
+    /// The entries from this position to the base.
+    Entries(Position),
+}
+
+/// A part of an `image`, or of the entries that a replica has missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Chunk<'a> {
+    pub total: u64,
+    pub offset: u64,
+    pub data: &'a [u8],
+}
+
 /// One message between replicas, which travels as one cpg message. It is unrelated to the frames of Totem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
@@ -23,7 +40,8 @@ pub enum Frame<'a> {
     ///
     /// The report of release 0.3.0 ends before the extension, and that of 0.4.0 before the extension's configuration.
     /// The configuration is the number of listed nodes, their ids, the number of the log's sets, and those sets. A set
-    /// is its size, the number of its named nodes, and their ids.
+    /// is its size, the number of its named nodes, and their ids. The report of 0.6.0 ends before the features: 1 for a
+    /// directory or else 0, 1 for a waiver or else 0, the number of waived nodes, and their ids.
     Report(Box<Report>),
     /// Type 2: the id and the update. Type 3, a barrier: the id.
     Entry { id: u64, update: Option<&'a [u8]> },
@@ -31,8 +49,8 @@ pub enum Frame<'a> {
     Ack(u64),
     /// Type 5: the sender needs a snapshot.
     Request,
-    /// Type 6: a part of the snapshot.
-    Chunk { total: u64, offset: u64, data: &'a [u8] },
+    /// Type 6: a part of the snapshot of the view's donor.
+    Chunk(Chunk<'a>),
     /// Type 7: why the donor, the member that is to send its state, has no snapshot.
     Failure(&'a [u8]),
     /// Type 8: starts a view.
@@ -40,6 +58,34 @@ pub enum Frame<'a> {
     /// Type 8 with the field 1: forms the view from the reports so far. Release 0.3.0 reads it as `Restart`. So if a
     /// replica of that release was left out as silent, it does not form a view of its own when it resumes.
     Close,
+    /// Type 9: the node and pid of the member that is to answer, and the need. This type and the next two serve every
+    /// transfer but a snapshot of the view's donor. Earlier releases ignore them, and so cannot mix up two transfers.
+    Ask { donor: Member, need: Need },
+    /// Type 10: the need, and a chunk as in type 6.
+    Answer { need: Need, chunk: Chunk<'a> },
+    /// Type 11: the need, and why the sender cannot meet it.
+    Refusal { need: Need, reason: &'a [u8] },
+    /// Type 12: the sender is writing a snapshot, and makes progress.
+    Preparing,
+    /// Type 13: the sender has entered the view, and will not forget its epoch.
+    Promise,
+}
+
+impl Need {
+    fn fields(self) -> [u64; 3] {
+        match self {
+            Need::Snapshot => [0; 3],
+            Need::Entries(from) => [1, from.index, from.digest],
+        }
+    }
+
+    fn take(bytes: &mut &[u8]) -> Option<Need> {
+        match (take_u64(bytes)?, take_position(bytes)?) {
+            (0, _) => Some(Need::Snapshot),
+            (1, from) => Some(Need::Entries(from)),
+            _ => None,
+        }
+    }
 }
 
 impl<'a> Frame<'a> {
@@ -55,10 +101,21 @@ impl<'a> Frame<'a> {
             Frame::Entry { id, update: None } => put(3, &[id], &[]),
             Frame::Ack(index) => put(4, &[index], &[]),
             Frame::Request => put(5, &[], &[]),
-            Frame::Chunk { total, offset, data } => put(6, &[total, offset], data),
+            Frame::Chunk(Chunk { total, offset, data }) => put(6, &[total, offset], data),
             Frame::Failure(text) => put(7, &[], text),
             Frame::Restart => put(8, &[], &[]),
             Frame::Close => put(8, &[1], &[]),
+            Frame::Ask { donor, need } => {
+                let [kind, index, digest] = need.fields();
+                put(9, &[donor.node.into(), donor.pid.into(), kind, index, digest], &[]);
+            }
+            Frame::Answer { need, chunk } => {
+                let [kind, index, digest] = need.fields();
+                put(10, &[kind, index, digest, chunk.total, chunk.offset], chunk.data);
+            }
+            Frame::Refusal { need, reason } => put(11, &need.fields(), reason),
+            Frame::Preparing => put(12, &[], &[]),
+            Frame::Promise => put(13, &[], &[]),
         }
     }
 
@@ -72,13 +129,25 @@ impl<'a> Frame<'a> {
             3 => Frame::Entry { id: field()?, update: None },
             4 => Frame::Ack(field()?),
             5 => Frame::Request,
-            6 => Frame::Chunk { total: field()?, offset: field()?, data: rest },
+            6 => Frame::Chunk(take_chunk(rest)?),
             7 => Frame::Failure(rest),
             8 if field() == Some(1) => Frame::Close,
             8 => Frame::Restart,
+            9 => {
+                let donor = Member { node: field()?.try_into().ok()?, pid: field()?.try_into().ok()? };
+                Frame::Ask { donor, need: Need::take(&mut rest)? }
+            }
+            10 => Frame::Answer { need: Need::take(&mut rest)?, chunk: take_chunk(rest)? },
+            11 => Frame::Refusal { need: Need::take(&mut rest)?, reason: rest },
+            12 => Frame::Preparing,
+            13 => Frame::Promise,
             _ => return None,
         })
     }
+}
+
+fn take_chunk(mut bytes: &[u8]) -> Option<Chunk<'_>> {
+    Some(Chunk { total: take_u64(&mut bytes)?, offset: take_u64(&mut bytes)?, data: bytes })
 }
 
 fn report_fields(report: &Report) -> Vec<u64> {
@@ -90,8 +159,12 @@ fn report_fields(report: &Report) -> Vec<u64> {
         fields.extend([it.last_epoch.ring, it.last_epoch.count, it.last_history]);
         fields.extend(it.version.fields());
         if let Some(Configuration { listed, log_sets }) = &it.configuration {
-            fields.extend(id_fields(listed).chain([log_sets.len() as u64]));
-            fields.extend(log_sets.iter().flat_map(NodeSet::fields));
+            fields.extend(id_fields(listed));
+            fields.extend(set_fields(log_sets));
+            if let Some(Features { has_directory, waived }) = &it.features {
+                fields.extend([u64::from(*has_directory), waived.is_some().into()]);
+                fields.extend(id_fields(&waived.clone().unwrap_or_default()));
+            }
         }
     }
     fields
@@ -112,14 +185,19 @@ fn take_extension(bytes: &mut &[u8]) -> Option<Extension> {
         last_history: take_u64(bytes)?,
         version: Version::take(bytes)?,
         configuration: take_configuration(bytes),
+        features: take_features(bytes),
     })
 }
 
 fn take_configuration(bytes: &mut &[u8]) -> Option<Configuration> {
-    let listed = take_ids(bytes)?;
-    let count = take_u64(bytes).filter(|count| *count <= SETS_MAX as u64)?;
-    let log_sets = (0..count).map(|_| NodeSet::take(bytes)).collect::<Option<_>>()?;
-    Some(Configuration { listed, log_sets })
+    Some(Configuration { listed: take_ids(bytes)?, log_sets: take_sets(bytes)? })
+}
+
+fn take_features(bytes: &mut &[u8]) -> Option<Features> {
+    let has_directory = take_u64(bytes)? != 0;
+    let has_waiver = take_u64(bytes)? != 0;
+    let nodes = take_ids(bytes)?;
+    Some(Features { has_directory, waived: has_waiver.then_some(nodes) })
 }
 
 fn take_rank(bytes: &mut &[u8]) -> Option<Rank> {

@@ -1,52 +1,58 @@
 //! The replica's thread, which connects the protocol to the group, the state and the callers.
 
 use std::hash::{BuildHasher, RandomState};
-use std::os::fd::{AsFd, BorrowedFd};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
-use nix::errno::Errno;
-use nix::poll::{poll, PollFd, PollFlags};
+use evensong_proto::request::{JOIN_EXPENDABLE, JOIN_TRANSITIONAL};
 
-use super::protocol::{Outcome, Protocol};
+use super::current::Outcome;
+use super::disk::{self, Contents, DiskThreads, Opened, Owner};
+use super::link::{Link, SnapshotWriter, TICK_MS};
+use super::protocol::Protocol;
 use super::queue::Call;
 use super::shared::{Caller, Load, Progress, Shared};
 use super::surroundings::Surroundings;
 use super::{ReplicaOptions, StateMachine};
-use crate::{Error, Event, Group, Result};
+use crate::{Daemon, Error, Group, Result};
 
-/// The maximum number of events, and of message bytes, that the thread receives before it acknowledges and applies
-/// their entries.
-const BATCH: usize = 1024;
-const BATCH_BYTES: usize = 8 << 20;
-/// How often timeouts are checked.
-const TICK_MS: u8 = 100;
-/// The pause before a send is retried under backpressure.
-const BACKPRESSURE_MS: u8 = 1;
-
-pub struct Worker<S: StateMachine> {
-    shared: Arc<Shared<S>>,
-    protocol: Protocol<Caller<S::Output>>,
-    group: Group,
+/// A replica that is connected to its daemon and has opened its directory, but has no thread yet.
+pub struct Start {
     surroundings: Surroundings,
-    /// The size of the current ring; 0 until that is known.
-    ring_nodes: u64,
-    /// The calls that have ended since the last `exchange`.
-    finished: Load,
-    state_changes: u64,
-    ticked: Instant,
+    group: Group,
+    directory: Option<Opened>,
+    options: ReplicaOptions,
 }
 
-impl<S: StateMachine> Worker<S> {
-    /// Starts the thread of a replica that has joined its `group`.
-    pub fn spawn(
-        mut surroundings: Surroundings,
-        group: Group,
-        initial: S,
-        mut options: ReplicaOptions,
-    ) -> Result<(Arc<Shared<S>>, JoinHandle<()>)> {
+impl Start {
+    pub fn prepare(daemon: &Daemon, name: &str, options: ReplicaOptions) -> Result<Start> {
+        let (surroundings, group) = Surroundings::connect(daemon, name)?;
+        let mut directory = None;
+        if let Some(path) = &options.directory {
+            directory = Some(disk::open_path(path, Owner { group: name, node: group.member().node })?);
+        }
+        Ok(Start { surroundings, group, directory, options })
+    }
+
+    #[cfg(feature = "tokio")]
+    pub fn sender(&self) -> crate::Sender {
+        self.group.sender()
+    }
+
+    /// Joins the group, unless the replica has a directory. Its thread then joins after loading the files, because the
+    /// other members would wait for its report meanwhile.
+    pub fn join_unless_loading(&self) -> Result<()> {
+        if self.directory.is_some() {
+            return Ok(());
+        }
+        self.group.request_join(JOIN_EXPENDABLE)
+    }
+
+    /// Starts the replica's threads.
+    pub fn spawn<S: StateMachine>(self, initial: S) -> Result<(Arc<Shared<S>>, JoinHandle<()>)> {
+        let Start { mut surroundings, group, directory, mut options } = self;
         // A clock before 1970 or after 2554 counts as 0. A new history still exceeds all that the members remember.
         let clock = SystemTime::UNIX_EPOCH.elapsed().ok().and_then(|time| time.as_nanos().try_into().ok());
         let (seed, has_details) = (RandomState::new().hash_one(group.member()), options.has_details);
@@ -55,146 +61,131 @@ impl<S: StateMachine> Worker<S> {
         let mut protocol = Protocol::new(group.member(), seed, clock.unwrap_or(0), options);
         protocol.set_quorate(surroundings.is_quorate()?);
         protocol.set_nodes(0, &surroundings.size().listed);
-        let shared = Arc::new(Shared::new(&protocol, initial, has_details, observer)?);
+        let shared = Arc::new(Shared::new(&protocol, initial, directory.as_ref(), has_details, observer)?);
+
+        let mut threads = None;
+        let mut files = None;
+        if let Some(Opened { contents, writer, .. }) = directory {
+            threads = Some(DiskThreads::start(contents.home().clone(), writer, spawn)?);
+            files = Some(contents);
+        }
         let worker = Worker {
             shared: Arc::clone(&shared),
-            protocol,
-            group,
-            surroundings,
-            ring_nodes: 0,
+            link: Link::new(protocol, group, surroundings, threads),
             finished: Load::default(),
             state_changes: 0,
             ticked: Instant::now(),
         };
-        let thread = spawn("replica", Box::new(move || worker.run()));
+        let thread = spawn("replica", Box::new(move || worker.run(files)));
         Ok((shared, thread.map_err(|error| Error::Refused(format!("cannot start a thread: {error}")))?))
     }
+}
 
-    fn run(mut self) {
+struct Worker<S: StateMachine> {
+    shared: Arc<Shared<S>>,
+    link: Link<Caller<S::Output>>,
+    /// The calls that have ended since the last `exchange`.
+    finished: Load,
+    state_changes: u64,
+    ticked: Instant,
+}
+
+impl<S: StateMachine> Worker<S> {
+    fn run(mut self, files: Option<Contents>) {
         // The protocol reports a panic of the state or the loss handler. Any other comes from a waker or from this
         // crate.
-        let served = catch_unwind(AssertUnwindSafe(|| self.serve()));
+        let served = catch_unwind(AssertUnwindSafe(|| self.serve(files)));
         let error = served.unwrap_or(Error::Stopped("its thread has panicked"));
-        // Leave the group before reporting the error, because a caller that sees it may join again at once.
-        self.group.sender.shut_down();
+        // Leave the group and the directory before reporting the error, because a caller that sees it may join again at
+        // once.
+        self.link.group.sender.shut_down();
+        self.link.close_directory();
         self.shared.close(error.clone());
         // This takes the last requests, and returns the first error with which the replica was closed.
         let error = self.exchange().err().unwrap_or(error);
-        self.protocol.stop(&error);
+        self.link.protocol.stop(&error);
         self.report_failures();
     }
 
-    fn serve(&mut self) -> Error {
+    fn serve(&mut self, files: Option<Contents>) -> Error {
+        if let Some(Err(error)) = files.map(|files| self.load_and_join(files)) {
+            return error;
+        }
         loop {
             if let Err(error) = self.step() {
+                self.link.write_last_batch();
                 return error;
             }
         }
     }
 
+    fn load_and_join(&mut self, files: Contents) -> Result<()> {
+        let recovered = files.replay(&mut self.shared.current.lock())?;
+        self.link.protocol.recover(recovered, Instant::now());
+        self.link.group.request_join(JOIN_EXPENDABLE | JOIN_TRANSITIONAL)
+    }
+
     fn step(&mut self) -> Result<()> {
         let now = Instant::now();
-        let is_drained = self.receive(now)?;
+        let is_drained = self.link.receive(now)?;
         // A ring's quorum event precedes the reports sent on that ring. By the time that those reports make a view
         // active, that event has therefore arrived. The thread reads the quorum state in every step while the replica
         // is not ready, so that the state is current at that point.
         let is_due = now.duration_since(self.ticked) >= Duration::from_millis(TICK_MS.into());
-        if is_due || self.protocol.readiness().is_err() {
-            self.protocol.set_quorate(self.surroundings.is_quorate()?);
+        if is_due || self.link.protocol.readiness().is_err() {
+            self.link.protocol.set_quorate(self.link.surroundings.is_quorate()?);
         }
         if is_due {
-            self.ticked = now;
-            self.protocol.expire(now);
-            self.report_failures();
-            if self.surroundings.refresh(now)? {
-                self.protocol.set_nodes(self.nodes(), &self.surroundings.size().listed);
-            }
+            self.tick(now)?;
         }
         // Acknowledge before applying, so that the other replicas need not wait for this one's state machine.
-        self.protocol.flush(now, |frame| self.group.sender.offer(frame))?;
+        self.link.flush(now)?;
         let mut current = self.shared.current.lock_after_tasks();
-        self.protocol.advance(&mut current, now, |call, outcome| finish(call, outcome, &mut self.finished))?;
+        self.link.protocol.advance(&mut current, now, |call, outcome| finish(call, outcome, &mut self.finished))?;
         self.state_changes = current.changes;
         drop(current);
         self.exchange()?;
-        let is_flushed = self.protocol.flush(now, |frame| self.group.sender.offer(frame))?;
+        self.link.flush(now)?;
         self.report_failures();
+        if self.link.protocol.begin_snapshot(now) {
+            return self.write_snapshot();
+        }
         if is_drained && self.finished.calls == 0 {
-            self.sleep(if is_flushed { TICK_MS } else { BACKPRESSURE_MS })?;
+            self.shared.rest(|wakeup| self.link.sleep(Some(wakeup)))?;
         }
         Ok(())
     }
 
-    /// Passes at most one batch of events to the protocol. Returns true if it has drained the event queue.
-    fn receive(&mut self, now: Instant) -> Result<bool> {
-        let mut bytes = 0;
-        for _ in 0..BATCH {
-            match self.group.try_recv()? {
-                None => return Ok(true),
-                Some(Event::Message(message)) => {
-                    self.protocol.on_message(message.sender, &message.data, now)?;
-                    bytes += message.data.len();
-                    if bytes >= BATCH_BYTES {
-                        break;
-                    }
-                }
-                Some(Event::Membership(change)) => {
-                    self.surroundings.invalidate(now);
-                    self.protocol.on_change(|cluster| cluster.members = change.members)?;
-                }
-                Some(Event::Ring(ring)) => {
-                    self.ring_nodes = ring.nodes.len() as u64;
-                    let nodes = self.nodes();
-                    self.protocol.on_change(|cluster| (cluster.ring, cluster.nodes) = (ring.id.sequence, nodes))?;
-                }
-            }
+    fn tick(&mut self, now: Instant) -> Result<()> {
+        self.ticked = now;
+        self.link.protocol.expire(now);
+        self.report_failures();
+        if self.link.surroundings.refresh(now)? {
+            self.link.protocol.set_nodes(self.link.nodes(), &self.link.surroundings.size().listed);
         }
-        Ok(false)
+        Ok(())
     }
 
-    /// The size of the cluster: the configured size, or that of the ring if the ring is larger. It is 0 until the first
-    /// ring event.
-    fn nodes(&self) -> u64 {
-        match self.ring_nodes {
-            0 => 0,
-            ring_nodes => ring_nodes.max(self.surroundings.size().nodes),
-        }
+    fn write_snapshot(&mut self) -> Result<()> {
+        let mut writer = SnapshotWriter::new(&mut self.link);
+        let result = self.shared.current.lock_after_tasks().call(|current| current.state.save_to(&mut writer))?;
+        // This may call the loss handler, so the state is no longer locked.
+        writer.finish(result)
     }
 
     fn exchange(&mut self) -> Result<()> {
         let progress = Progress {
             finished: std::mem::take(&mut self.finished),
             state_changes: self.state_changes,
-            refresh_error: self.surroundings.refresh_error(),
+            refresh_error: self.link.surroundings.refresh_error(),
         };
-        self.shared.exchange(&mut self.protocol, &progress)
+        self.shared.exchange(&mut self.link.protocol, &progress)
     }
 
     fn report_failures(&mut self) {
-        for (call, error) in self.protocol.take_failed() {
+        for (call, error) in self.link.protocol.take_failed() {
             finish(call, Outcome::Failed(self.shared.public(error)), &mut self.finished);
         }
-    }
-
-    fn sleep(&mut self, milliseconds: u8) -> Result<()> {
-        let mut has_quorum_event = false;
-        self.shared.rest(|wakeup: BorrowedFd<'_>| {
-            let sources = [self.group.as_fd(), self.surroundings.quorum_fd(), wakeup];
-            let mut fds = sources.map(|fd| PollFd::new(fd, PollFlags::POLLIN));
-            match poll(&mut fds, milliseconds) {
-                // A signal only shortens the wait. Any other error would repeat at once, and the thread would spin.
-                Ok(_) | Err(Errno::EINTR) => {}
-                Err(error) => return Err(Error::Refused(format!("cannot poll: {error}"))),
-            }
-            // An unknown event counts as readable, so that the read reports what it means.
-            let [_, quorum_readable, is_woken] = fds.map(|fd| fd.any().unwrap_or(true));
-            has_quorum_event = quorum_readable;
-            Ok(is_woken)
-        })?;
-        if has_quorum_event {
-            self.protocol.set_quorate(self.surroundings.is_quorate()?);
-        }
-        Ok(())
     }
 }
 

@@ -6,8 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::world::{Call, World};
-use crate::replica::current::Current;
-use crate::replica::protocol::Outcome;
+use crate::replica::current::{Current, Outcome};
 use crate::{Error, Loss, Member, Stamp};
 
 /// An update that has succeeded.

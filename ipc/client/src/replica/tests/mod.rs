@@ -2,10 +2,16 @@
 
 mod changes;
 mod checks;
+mod directories;
+mod disk;
+mod donors;
+mod files;
 mod history;
+mod hosts;
 mod leases;
 mod losses;
 mod operator;
+mod starts;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,15 +19,22 @@ use std::time::{Duration, Instant};
 
 use self::history::{Callback, SNAPSHOTS};
 use self::world::{Delivery, World};
-use super::image::Format;
+use super::log::Log;
+use super::reception::Reception;
 use super::report::{Extension, Rank, Report, Reports};
-use super::transfer::Reception;
 use super::version::{Epoch, Position, Version};
 use super::view::{Cluster, View};
+use super::wire::{Chunk, Need};
 use crate::{Error, Loss, Member, Result, Wait};
 
 fn seeds() -> u64 {
     std::env::var("EVENSONG_REPLICA_SEEDS").map_or(300, |count| count.parse().expect("a number"))
+}
+
+/// The seeds of a test, from `EVENSONG_SEED` on.
+fn seed_range() -> std::ops::Range<u64> {
+    let first = evensong_lab::dice::seed(1);
+    first..first + seeds()
 }
 
 /// Injects random faults, and heals the partitions.
@@ -55,7 +68,7 @@ fn finish(world: &mut World) -> BTreeSet<u32> {
 #[test]
 fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest() {
     let (mut updates, mut unknown, mut refused, mut beside_stopped) = (0, 0, 0, 0);
-    for seed in 1..=seeds() {
+    for seed in seed_range() {
         let mut world = play(seed, false);
         let stopped =
             BTreeSet::from_iter(world.processes.iter().filter(|(_, it)| it.is_stopped).map(|(it, _)| it.node));
@@ -78,7 +91,7 @@ fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest(
 #[test]
 fn after_any_restart_or_panic_an_update_survives_or_the_application_is_told() {
     let (mut counts, mut panics) = ([0; 3], BTreeSet::new());
-    for seed in 1..=seeds() {
+    for seed in seed_range() {
         let mut world = play(seed, true);
         let vacant = (0..world.nodes() as u32).filter(|node| world.processes.keys().all(|it| it.node != *node));
         Vec::from_iter(vacant).into_iter().for_each(|node| world.start(node));
@@ -224,9 +237,17 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
             version.mark_written();
         }
         let (rank, last_epoch, last_history) = (Rank { epoch, position: version.position }, epoch, history);
-        let (incarnation, started, waits_for_all, configuration) = (1, 0, false, None);
-        let extension =
-            Extension { incarnation, started, waits_for_all, last_epoch, last_history, version, configuration };
+        let (incarnation, started, waits_for_all, configuration, features) = (1, 0, false, None, None);
+        let extension = Extension {
+            incarnation,
+            started,
+            waits_for_all,
+            last_epoch,
+            last_history,
+            version,
+            configuration,
+            features,
+        };
         Report { rank, witnessed: None, nodes: 3, extension: Some(extension) }
     };
     for updates in [0, 1] {
@@ -241,11 +262,14 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
 #[test]
 fn a_request_during_a_transfer_whose_start_was_missed_is_repeated() {
     let now = Instant::now();
-    let mut reception = Reception::new(rank(0, 0).position, Format::Extended, now);
-    reception.mark_requested(now);
+    let [donor, other] = [1, 2].map(|node| Member { node, pid: 1 });
+    let view = form(&[(donor, rank(4, 7), None), (other, rank(4, 0), None)]).expect("a majority");
+    let mut reception = Reception::new(&view, Need::Snapshot, Log::new(Version::at(view.base.position)), now);
+    reception.mark_requested();
+    reception.on_own_request(now);
     let asks = [2, 4].map(|offset| {
-        reception.on_chunk(6, offset, &[0; 2], now);
-        reception.must_request(now)
+        reception.on_chunk(donor, Need::Snapshot, Chunk { total: 6, offset, data: &[0; 2] }, None, now);
+        reception.due_request(&view, now).is_some()
     });
     assert_eq!(asks, [false, true]);
 }

@@ -37,6 +37,11 @@ impl Nodelists {
         self.active.get(node as usize)?.as_ref()
     }
 
+    /// The nodes whose daemons run.
+    pub fn running(&self) -> impl Iterator<Item = u32> + '_ {
+        (0..self.active.len() as u32).filter(|node| self.active(*node).is_some())
+    }
+
     /// Whether these nodes are a majority of each list since the last complete change.
     pub fn is_majority(&self, nodes: &Nodelist) -> bool {
         self.in_use.iter().all(|list| is_majority(nodes, list))

@@ -1,7 +1,7 @@
 //! A simulated group with partitions, gaps, crashes, stopped processes, backpressure, failing snapshots and panics.
 //!
-//! The simulation runs the real `Protocol` for each process. `checks` has what must hold after every step, and
-//! `operator` changes the cluster's nodes.
+//! The simulation runs the real `Protocol` for each process. `checks` has what must hold after every step,
+//! `operator` changes the cluster's nodes, and `hosts` gives them directories.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::mpsc;
@@ -11,9 +11,10 @@ use evensong_lab::dice::Dice;
 
 use super::checks::Success;
 use super::history::{Callback, History, PANICS_IN, TRANSFERS_FAIL};
+use super::hosts::{Directories, DiskWork, Hosts};
 use super::operator::{Nodelist, Nodelists};
-use crate::replica::current::Current;
-use crate::replica::protocol::{Outcome, Protocol};
+use crate::replica::current::{Current, Outcome};
+use crate::replica::protocol::Protocol;
 use crate::{Error, Loss, Member, OnLoss, ReplicaOptions, Result, Stamp, Version};
 
 #[derive(Clone)]
@@ -23,6 +24,8 @@ pub enum Delivery {
     Members(Vec<Member>),
     /// The sequence number of a ring, and how many nodes it has.
     Ring(u64, usize),
+    /// The ring has ended. Only a replica with a directory is told.
+    Transitional,
     Reload(Nodelist),
 }
 
@@ -37,6 +40,8 @@ pub enum Call {
 pub struct Process {
     pub protocol: Protocol<Call>,
     pub current: Current<History>,
+    /// `None` without a directory.
+    pub disk: Option<DiskWork>,
     events: VecDeque<Delivery>,
     pub sent: VecDeque<Vec<u8>>,
     /// The nodelist and the size of the ring, as far as the process has received them.
@@ -69,8 +74,13 @@ impl Process {
             Delivery::Ring(ring, size) => {
                 self.ring_size = size;
                 let (nodes, listed) = self.configuration(hides_ids);
-                self.protocol.on_change(|cluster| (cluster.ring, cluster.nodes, cluster.listed) = (ring, nodes, listed))
+                self.protocol.on_change(|cluster| {
+                    (cluster.ring, cluster.nodes, cluster.listed) = (ring, nodes, listed);
+                    cluster.is_transitional = false;
+                })
             }
+            Delivery::Transitional if self.disk.is_none() => Ok(()),
+            Delivery::Transitional => self.protocol.on_change(|cluster| cluster.is_transitional = true),
             Delivery::Reload(listed) => {
                 self.listed = listed;
                 let (nodes, listed) = self.configuration(hides_ids);
@@ -90,6 +100,9 @@ pub struct World {
     /// can then go on side by side, and neither has the other's updates.
     pub has_rivals: bool,
     pub nodelists: Nodelists,
+    pub hosts: Hosts,
+    /// The initial states that count, for the next process on each node.
+    pub initial_states: BTreeMap<u32, History>,
     /// The lease of the processes that start from now on.
     pub lease: Option<Duration>,
     /// The `wait_for_all` option of the next process that resumes a saved state.
@@ -121,12 +134,34 @@ pub struct World {
 
 impl World {
     pub fn new(seed: u64, nodes: usize) -> World {
-        let mut world = World {
+        World::started(seed, nodes, Directories::None)
+    }
+
+    /// A world in which a replica on each node is ready.
+    pub fn started(seed: u64, nodes: usize, directories: Directories) -> World {
+        let mut world = World::vacant(seed, nodes, directories);
+        world.start_for_the_first_time();
+        world
+    }
+
+    pub fn start_for_the_first_time(&mut self) {
+        (0..self.nodes()).for_each(|node| self.start(node as u32));
+        // The first start reports `Loss::StartsEmpty`, which is expected and not recorded.
+        self.allows_loss = true;
+        self.settle();
+        self.allows_loss = false;
+        self.losses.clear();
+    }
+
+    pub fn vacant(seed: u64, nodes: usize, directories: Directories) -> World {
+        World {
             dice: Dice(seed),
             now: Instant::now(),
             allows_loss: false,
             has_rivals: false,
             nodelists: Nodelists::new(nodes),
+            hosts: Hosts::new(directories),
+            initial_states: BTreeMap::new(),
             lease: None,
             waits_for_all: false,
             parts: vec![4; nodes],
@@ -142,14 +177,7 @@ impl World {
             unknown: 0,
             panics: BTreeSet::new(),
             open_calls: BTreeMap::new(),
-        };
-        (0..nodes).for_each(|node| world.start(node as u32));
-        // The first start reports `Loss::StartsEmpty`, which is expected and not recorded.
-        world.allows_loss = true;
-        world.settle();
-        world.allows_loss = false;
-        world.losses.clear();
-        world
+        }
     }
 
     /// The number of nodes, including those that were shut down.
@@ -157,7 +185,7 @@ impl World {
         self.parts.len()
     }
 
-    fn part(&self, member: Member) -> u64 {
+    pub fn part(&self, member: Member) -> u64 {
         self.parts[member.node as usize]
     }
 
@@ -182,7 +210,7 @@ impl World {
         members.iter().for_each(|member| self.process(*member).events.push_back(delivery.clone()));
     }
 
-    fn announce(&mut self, part: u64) {
+    pub fn announce(&mut self, part: u64) {
         self.deliver(&self.members(part), &Delivery::Members(self.members(part)));
     }
 
@@ -200,6 +228,10 @@ impl World {
     /// down.
     pub fn start(&mut self, node: u32) {
         let Some(listed) = self.nodelists.active(node).cloned() else { return };
+        // A node with a directory has one replica.
+        if self.hosts.directories != Directories::None && self.processes.keys().any(|member| member.node == node) {
+            return;
+        }
         self.counter += 1;
         let (member, (loss_sender, losses)) = (Member { node, pid: self.counter }, mpsc::channel());
         let options = ReplicaOptions::new(move |loss| {
@@ -209,16 +241,24 @@ impl World {
         });
         let (state, options) = match self.saved.get(&node).cloned() {
             Some((state, version)) => (state, options.resume(version).wait_for_all(self.waits_for_all)),
-            None => (History::default(), options),
+            None => match self.initial_states.remove(&node) {
+                Some(state) => (state, options.initial_state_counts()),
+                None => (History::default(), options),
+            },
         };
+        let opened = self.open_directory(node);
+        let options = if opened.is_some() { options.directory("simulated") } else { options };
         let options = ReplicaOptions { lease: self.lease, ..options };
         // The clocks of the nodes are far apart.
         let clock = (u64::from(self.counter) + 100 * u64::from(node)) << 32;
-        let protocol = Protocol::new(member, u64::from(self.counter) << 32, clock, options);
-        let (held, current) = (state.bytes.clone(), protocol.adopt(state));
+        let mut protocol = Protocol::new(member, u64::from(self.counter) << 32, clock, options);
+        let mut current = protocol.adopt(state);
+        let disk = opened.map(|opened| DiskWork::recover(opened, &mut protocol, &mut current, self.now));
+        let held = current.state.bytes.clone();
         let process = Process {
             protocol,
             current,
+            disk,
             events: VecDeque::new(),
             sent: VecDeque::new(),
             listed,
@@ -241,15 +281,18 @@ impl World {
         let Ok((state, version)) = self.processes[&member].current.intact() else { return };
         let saved = (state.clone(), version.to_string().parse().expect("a version"));
         self.check_version(member);
-        self.saved.insert(member.node, saved);
+        if self.processes[&member].disk.is_none() {
+            self.saved.insert(member.node, saved);
+        }
     }
 
     /// Whether a majority of the nodes has another process that has been ready at least once. With `allows_loss`, it is
-    /// enough that any other process remains.
-    fn may_crash(&self, member: Member) -> bool {
+    /// enough that any other process remains, and so it is if all have directories.
+    pub fn may_crash(&self, member: Member) -> bool {
         let others = self.processes.iter().filter(|(other, process)| **other != member && process.has_recovered);
         let keeps_guarantee = self.nodelists.is_majority(&others.map(|(other, _)| other.node).collect());
-        keeps_guarantee || self.allows_loss && self.processes.len() > 1
+        let is_free = self.allows_loss || self.hosts.directories == Directories::All;
+        keeps_guarantee || is_free && self.processes.len() > 1
     }
 
     /// Ends a process if it may crash, and returns whether it has ended.
@@ -306,6 +349,9 @@ impl World {
             let mut has_gap = false;
             for (sender, delivery) in Vec::from_iter(last.iter().filter(|(sender, _)| self.part(*sender) == old)) {
                 has_gap |= !stays(sender) && self.dice.below(2) == 0;
+                if self.hosts.directories != Directories::None && (has_gap || self.dice.below(8) == 0) {
+                    self.deliver_transitional(&together);
+                }
                 if stays(sender) || !has_gap {
                     self.deliver(&together, delivery);
                 }
@@ -314,7 +360,42 @@ impl World {
         self.form_rings(next);
     }
 
+    /// Lets a process miss all that the others of its partition do for a while. Its ring then ends, and it receives its
+    /// own last messages after that gap.
+    pub fn isolate(&mut self, deaf: Member) {
+        let part = self.part(deaf);
+        let others = Vec::from_iter(self.members(part).into_iter().filter(|member| *member != deaf));
+        (0..self.dice.below(12)).for_each(|_| self.call(deaf));
+        self.run(deaf, usize::MAX, usize::MAX);
+        if !self.processes.contains_key(&deaf) {
+            return;
+        }
+        let mut parts = self.parts.clone();
+        parts[deaf.node as usize] = parts.iter().max().expect("nodes") + 1;
+        self.parts = parts.clone();
+        for member in others.repeat(self.dice.below(6)) {
+            if self.processes.contains_key(&member) {
+                (0..self.dice.below(2)).for_each(|_| self.call(member));
+                (0..self.process(member).sent.len()).for_each(|_| self.order(member));
+                self.finish_disk_work(member);
+                self.run(member, usize::MAX, usize::MAX);
+            }
+        }
+        self.deliver_transitional(&[deaf]);
+        (0..self.process(deaf).sent.len()).for_each(|_| self.order(deaf));
+        self.form_rings(parts);
+    }
+
+    fn deliver_transitional(&mut self, members: &[Member]) {
+        if !self.hosts.hides_transitional {
+            self.deliver(members, &Delivery::Transitional);
+        }
+    }
+
     pub fn form_rings(&mut self, parts: Vec<u64>) {
+        if self.hosts.directories != Directories::None {
+            self.deliver_transitional(&Vec::from_iter(self.processes.keys().copied()));
+        }
         self.parts = parts;
         for part in BTreeSet::from_iter(self.parts.clone()) {
             let nodes = Vec::from_iter((0..self.nodes()).filter(|node| self.parts[*node] == part));
@@ -384,6 +465,9 @@ impl World {
             Callback::OnLoss => Error::Stopped("its loss handler has panicked"),
             _ => Error::Stopped("its state has panicked"),
         };
+        if let Err(Error::Storage(reason)) = &result {
+            return self.on_storage_failure(member, reason);
+        }
         assert_eq!(result.err(), panicked.map(reason));
         if let Some(callback) = panicked {
             self.panics.insert(callback);
@@ -396,16 +480,25 @@ impl World {
 
     fn serve(&mut self, member: Member, events: usize, mut space: usize) -> Result<()> {
         let (now, hides_ids) = (self.now, self.nodelists.hides_ids);
+        self.take_disk_results(member)?;
         for _ in 0..events {
             let process = self.process(member);
+            if !process.protocol.can_receive() {
+                break;
+            }
             let Some(delivery) = process.events.pop_front() else { break };
             let received = process.receive(delivery, hides_ids, now);
             self.collect_losses(member);
             received?;
         }
+        let is_saving = self.continue_snapshot(member)?;
         let Process { protocol, current, sent, .. } = self.process(member);
         let mut ended = Vec::new();
-        if let Err(error) = protocol.advance(current, now, |call, outcome| ended.push((call.caller, outcome))) {
+        let mut advanced = Ok(());
+        if !is_saving {
+            advanced = protocol.advance(current, now, |call, outcome| ended.push((call.caller, outcome)));
+        }
+        if let Err(error) = advanced {
             // The updates before the panic have succeeded. A read finds no state to return.
             ended.retain(|(call, _)| matches!(call, Call::Update { .. }));
             ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
@@ -419,7 +512,7 @@ impl World {
         ended.extend(protocol.take_failed().into_iter().map(|(call, error)| (call.caller, Outcome::Failed(error))));
         self.check_state(member);
         ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
-        Ok(())
+        self.give_disk_work(member)
     }
 
     /// Runs all processes until nothing is in flight, without letting time pass.
@@ -432,15 +525,22 @@ impl World {
                 let sent = self.processes.get(&member).map(|process| process.sent.len());
                 is_busy |= sent != Some(0);
                 (0..sent.unwrap_or(0)).for_each(|_| self.order(member));
+                is_busy |= sent.is_some() && self.finish_disk_work(member);
             }
         }
     }
 
-    /// Ends the faults of the applications. Then repeats `pump` and advances the time, until the timeouts for a failed
-    /// transfer, a silent donor and a silent member have all passed.
-    pub fn settle(&mut self) {
+    /// Ends the faults of the applications and the disks.
+    pub fn end_faults(&mut self) {
         self.processes.values_mut().for_each(|process| process.panics_in = None);
         TRANSFERS_FAIL.set(false);
+        self.hosts.end_faults();
+    }
+
+    /// Ends the faults. Then repeats `pump` and advances the time, until the timeouts for a failed
+    /// transfer, a silent donor and a silent member have all passed.
+    pub fn settle(&mut self) {
+        self.end_faults();
         for _ in 0..5 {
             self.pump();
             self.now += Duration::from_secs(10_000);
@@ -451,6 +551,9 @@ impl World {
     pub fn step(&mut self) {
         let (member, node) = (self.any(), self.dice.below(self.parts.len()) as u32);
         self.now += Duration::from_millis(20);
+        if self.hosts.directories != Directories::None && self.step_host(member) {
+            return;
+        }
         match self.dice.below(800) {
             0..=3 => self.repartition(1),
             4..=6 => self.repartition(2),

@@ -1,0 +1,106 @@
+//! Decides when a replica with a directory writes a new snapshot, so that older parts of its log can be removed.
+//!
+//! A snapshot is due when the log after the previous one has outgrown that one. Snapshots then cost at most as many
+//! bytes as the log, and both the disk space and the time of a start follow the size of the state.
+
+use std::time::Instant;
+
+use super::backoff::Backoff;
+use super::disk::Limits;
+
+/// The snapshot file from which the log continues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Root {
+    pub file: u64,
+    /// The index of its state.
+    pub index: u64,
+    pub size: u64,
+}
+
+/// A snapshot that is being written or synced.
+#[derive(Clone, Copy, Debug)]
+struct Attempt {
+    file: u64,
+    index: u64,
+    /// The value of `Compaction::logged` at its start.
+    covers: u64,
+}
+
+pub struct Compaction {
+    limits: Limits,
+    /// `None` while the directory has no state.
+    root: Option<Root>,
+    /// The bytes of the log after the root.
+    logged: u64,
+    attempt: Option<Attempt>,
+    backoff: Backoff,
+    /// When to try again after the state has failed to write a snapshot, and why it has failed.
+    failure: Option<(Instant, String)>,
+}
+
+impl Compaction {
+    pub fn new(limits: Limits, root: Option<Root>, logged: u64) -> Compaction {
+        Compaction { limits, root, logged, attempt: None, backoff: Backoff::default(), failure: None }
+    }
+
+    pub fn root(&self) -> Option<Root> {
+        self.root
+    }
+
+    pub fn failure(&self) -> Option<&str> {
+        self.failure.as_ref().map(|(_, reason)| reason.as_str())
+    }
+
+    pub fn on_logged(&mut self, bytes: u64) {
+        self.logged += bytes;
+    }
+
+    /// How many bytes of the log are kept for replicas that have missed them. More would be slower than a snapshot.
+    pub fn retained(&self) -> u64 {
+        self.threshold().min(self.limits.catch_up)
+    }
+
+    fn threshold(&self) -> u64 {
+        self.limits.log.max(self.root.map_or(0, |root| root.size))
+    }
+
+    /// Whether to write a snapshot now. All replicas log the same bytes, so each adds up to a half to the threshold,
+    /// according to its `place` among `count` members. Their states are then not all busy at the same time.
+    pub fn is_due(&self, place: usize, count: usize, now: Instant) -> bool {
+        let is_pausing = self.failure.as_ref().is_some_and(|(retry_at, _)| now < *retry_at);
+        if self.attempt.is_some() || is_pausing {
+            return false;
+        }
+        let stagger = self.threshold() / 2 / count as u64 * place as u64;
+        self.root.is_none() || self.logged >= self.threshold() + stagger
+    }
+
+    pub fn begin(&mut self, file: u64, index: u64) {
+        self.attempt = Some(Attempt { file, index, covers: self.logged });
+    }
+
+    pub fn on_failure(&mut self, reason: String, now: Instant) {
+        self.attempt = None;
+        self.failure = Some((self.backoff.next_attempt(now), reason));
+    }
+
+    /// Makes a synced snapshot the root, unless its attempt was given up. Returns the file of the previous root.
+    pub fn on_sealed(&mut self, file: u64, size: u64) -> Option<u64> {
+        let attempt = self.attempt.take_if(|attempt| attempt.file == file)?;
+        self.logged -= attempt.covers;
+        self.set_root(Root { file, index: attempt.index, size })
+    }
+
+    /// Makes a received snapshot the root. Returns the files of the previous root and of an attempt in progress.
+    pub fn replace(&mut self, root: Root) -> impl Iterator<Item = u64> {
+        self.logged = 0;
+        let attempt = self.attempt.take().map(|attempt| attempt.file);
+        self.set_root(root).into_iter().chain(attempt)
+    }
+
+    fn set_root(&mut self, root: Root) -> Option<u64> {
+        self.failure = None;
+        self.backoff = Backoff::default();
+        self.root.replace(root).map(|previous| previous.file)
+    }
+}

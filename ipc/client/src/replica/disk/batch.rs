@@ -1,0 +1,171 @@
+//! The batch: what a replica adds to its log on disk with one write and one sync. A batch takes effect as a whole.
+//!
+//! A batch is a label (see `label`) with its serial number, the length of its payload and the payload's CRC-32,
+//! followed by that payload. The payload consists of 64-bit fields: the index of the applied state, the number of runs,
+//! the runs, and the standing in the order of its fields. A run is the index and digest that it follows, its length in
+//! bytes, and its entries, which are encoded as in an `image`.
+
+use super::label::{self, Tag};
+use crate::replica::image;
+use crate::replica::log::Log;
+use crate::replica::nodes::{set_fields, take_sets, NodeSets};
+use crate::replica::version::{Epoch, Position, Version};
+use crate::replica::wire::{put_u64s, take_epoch, take_position, take_u64};
+
+const TAG: Tag = *b"evrl";
+pub const HEADER: usize = label::OVERHEAD + 24;
+
+/// What a replica must remember besides its entries. Every batch has all of it, so only the last one counts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Standing {
+    /// The number of the snapshot file from which the log continues; 0 if the directory has no state yet.
+    pub snapshot: u64,
+    /// The highest epoch, and the last history, of the views that the replica has entered.
+    pub promised: Epoch,
+    pub last_history: u64,
+    /// The view that has written the log. It has the default value if the log counts only as a saved copy.
+    pub epoch: Epoch,
+    pub sets: NodeSets,
+}
+
+/// Entries that replace whatever the log has after a position.
+#[derive(Debug)]
+pub struct Run<Bytes> {
+    pub after: Position,
+    pub entries: Bytes,
+}
+
+/// A batch that is to be written.
+#[derive(Debug)]
+pub struct Batch {
+    /// The index up to which the replica has applied the log. Those entries are committed.
+    pub applied: u64,
+    pub runs: Vec<Run<Vec<u8>>>,
+    pub standing: Standing,
+    /// The index of the standing's snapshot. This field and the next are not stored.
+    pub snapshot_index: Option<u64>,
+    /// How many bytes of the log are to be kept for other replicas, even if the snapshot covers them.
+    pub retained: u64,
+}
+
+impl Batch {
+    /// The lowest index that any of its runs follows.
+    pub fn lowest(&self) -> Option<u64> {
+        self.runs.iter().map(|run| run.after.index).min()
+    }
+
+    pub fn encode(&self, salt: u64, serial: u64) -> Vec<u8> {
+        let mut bytes = vec![0; HEADER];
+        put_u64s(&mut bytes, [self.applied, self.runs.len() as u64]);
+        for run in &self.runs {
+            put_u64s(&mut bytes, [run.after.index, run.after.digest]);
+            image::put_bytes(&mut bytes, &run.entries);
+        }
+        let Standing { snapshot, promised, last_history, epoch, sets } = &self.standing;
+        put_u64s(&mut bytes, [*snapshot, promised.ring, promised.count, *last_history, epoch.ring, epoch.count]);
+        put_u64s(&mut bytes, set_fields(sets));
+
+        let (header, payload) = bytes.split_at_mut(HEADER);
+        let numbers = [serial, payload.len() as u64, crc32fast::hash(payload).into()];
+        header.copy_from_slice(&label::encode_numbers(TAG, salt, numbers));
+        bytes
+    }
+}
+
+/// A batch that has been read, and whose checksums are right.
+pub struct StoredBatch<'a> {
+    /// Its header and payload.
+    pub bytes: &'a [u8],
+    pub applied: u64,
+    pub runs: Vec<Run<&'a [u8]>>,
+    standing: &'a [u8],
+}
+
+impl<'a> StoredBatch<'a> {
+    /// Decodes the batch at the start of `bytes`, if it is whole and has this serial number.
+    pub fn decode(bytes: &'a [u8], salt: u64, serial: u64) -> Option<StoredBatch<'a>> {
+        let [found, len, checksum] = label::decode_numbers(TAG, salt, bytes.get(..HEADER)?)?;
+        let end = usize::try_from(len).ok()?.checked_add(HEADER)?;
+        let mut payload = bytes.get(HEADER..end)?;
+        if found != serial || u64::from(crc32fast::hash(payload)) != checksum {
+            return None;
+        }
+        let applied = take_u64(&mut payload)?;
+        let mut runs = Vec::new();
+        for _ in 0..take_u64(&mut payload)? {
+            let after = take_position(&mut payload)?;
+            runs.push(Run { after, entries: image::take_bytes(&mut payload)? });
+        }
+        Some(StoredBatch { bytes: &bytes[..end], applied, runs, standing: payload })
+    }
+
+    pub fn lowest(&self) -> Option<u64> {
+        self.runs.iter().map(|run| run.after.index).min()
+    }
+
+    /// Whether it writes the log anew from `index` or from an earlier index on.
+    pub fn reaches_back_to(&self, index: u64) -> bool {
+        self.lowest().is_some_and(|lowest| lowest <= index)
+    }
+
+    pub fn standing(&self) -> Option<Standing> {
+        let rest = &mut &self.standing[..];
+        Some(Standing {
+            snapshot: take_u64(rest)?,
+            promised: take_epoch(rest)?,
+            last_history: take_u64(rest)?,
+            epoch: take_epoch(rest)?,
+            sets: take_sets(rest)?,
+        })
+    }
+}
+
+/// Whether `bytes` contain, at any offset, the header of a batch with a higher serial number.
+pub fn has_header_after(bytes: &[u8], salt: u64, serial: u64) -> bool {
+    let mut headers = bytes.windows(HEADER).filter_map(|window| label::decode_numbers(TAG, salt, window));
+    headers.any(|[found, _, _]| found > serial)
+}
+
+/// Rebuilds the log after a version from the runs of consecutive batches.
+pub struct Chain {
+    start: Version,
+    /// `None` while the runs so far do not pass through the start.
+    log: Option<Log>,
+}
+
+impl Chain {
+    pub fn new(start: Version) -> Chain {
+        Chain { start, log: None }
+    }
+
+    /// Applies the runs of the next batch, and returns the log if they pass through the start.
+    pub fn follow(&mut self, batch: &StoredBatch<'_>) -> Option<&mut Log> {
+        for run in &batch.runs {
+            let log = self.log.take();
+            self.log = self.continue_with(log, run);
+        }
+        self.log.as_mut()
+    }
+
+    fn continue_with(&self, log: Option<Log>, run: &Run<&[u8]>) -> Option<Log> {
+        let start = self.start.position;
+        let mut entries = run.entries;
+        let mut position = run.after;
+        let mut log = if position.index <= start.index { Log::new(self.start.clone()) } else { log? };
+        while position.index < start.index {
+            position = position.after(image::take_entry(&mut entries)?.id);
+        }
+        if !log.contains(position) {
+            return None;
+        }
+        log.truncate(position.index);
+        while !entries.is_empty() {
+            log.push(image::take_entry(&mut entries)?);
+        }
+        Some(log)
+    }
+
+    pub fn into_log(self) -> Option<Log> {
+        self.log
+    }
+}

@@ -1,0 +1,84 @@
+//! A replica's directory: the formats of its files, and all I/O on them.
+//!
+//! The protocol decides what is written (see `storage`), and hands it over as a [`Batch`] for the log or as a [`Job`].
+//! `docs/internals/REPLICATION.md` has the argument why no acknowledged update is lost, and `docs/reference/FORMATS.md`
+//! lists the files. Their formats are permanent.
+
+mod batch;
+mod files;
+mod identity;
+mod jobs;
+mod label;
+mod opening;
+mod replay;
+mod segments;
+mod snapshot;
+mod threads;
+
+use std::hash::{BuildHasher, RandomState};
+use std::path::Path;
+use std::sync::Arc;
+
+pub use self::batch::{Batch, Run, Standing};
+#[cfg(test)]
+pub use self::files::File;
+pub use self::files::Files;
+use self::files::LockedDirectory;
+pub use self::identity::Owner;
+#[cfg(test)]
+pub use self::jobs::JobRunner;
+pub use self::jobs::{Done, Job};
+pub use self::opening::{open, Opened};
+pub use self::replay::{Contents, Recovered};
+#[cfg(test)]
+pub use self::segments::LogWriter;
+pub use self::snapshot::SnapshotReader;
+pub use self::threads::DiskThreads;
+use crate::{Error, Result};
+
+/// Sizes in bytes. The simulation uses small ones.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// A segment of the log ends when it has this size.
+    pub segment: u64,
+    /// The log is compacted when it has outgrown both this size and the snapshot.
+    pub log: u64,
+    /// A replica that has missed more gets a snapshot, because missed entries are transferred in memory.
+    pub catch_up: u64,
+}
+
+const LIMITS: Limits = Limits { segment: 4 << 20, log: 8 << 20, catch_up: 128 << 20 };
+
+/// A directory whose identity is known.
+#[derive(Clone)]
+pub struct Home {
+    files: Arc<dyn Files>,
+    salt: u64,
+    limits: Limits,
+}
+
+/// Locks and opens the directory at `path`. This reads all its files.
+pub fn open_path(path: &Path, owner: Owner<'_>) -> Result<Opened> {
+    let refusal = |reason: String| Error::Directory(format!("{path:?}: {reason}"));
+    let locked = LockedDirectory::open(path).map_err(|error| refusal(error.to_string()))?;
+    let Some(directory) = locked else {
+        return Err(refusal("it is in use by another replica: stop that one, or use another directory".to_owned()));
+    };
+    let salt = RandomState::new().hash_one(path);
+    let mut opened = open(Arc::new(directory), owner, salt, LIMITS).map_err(|error| refusal(error.to_string()))?;
+    opened.damage = opened.damage.map(|damage| format!("the directory {path:?} was damaged: {damage}"));
+    Ok(opened)
+}
+
+fn numbered(prefix: &str, number: u64) -> String {
+    format!("{prefix}{number:016x}")
+}
+
+/// Decodes the output of `numbered`, and nothing else.
+fn number_of(prefix: &str, name: &str) -> Option<u64> {
+    let number = u64::from_str_radix(name.strip_prefix(prefix)?, 16).ok()?;
+    if numbered(prefix, number) != name {
+        return None;
+    }
+    Some(number)
+}

@@ -1,0 +1,297 @@
+//! A simulated disk with a page cache. It loses and tears what was not synced, damages what was, and can fail.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use evensong_lab::dice::Dice;
+use parking_lot::Mutex;
+
+use crate::replica::disk::{File, Files};
+
+/// A torn write is kept or lost in parts of this size. Real sectors are larger, but so are real batches.
+const SECTOR: usize = 64;
+
+/// Syncs that the disk silently omits, to show that the checks notice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Omitted {
+    /// Those of the files whose names begin like this.
+    Files(&'static str),
+    Directory,
+}
+
+#[derive(Clone)]
+pub struct Disk(Arc<Mutex<Platter>>);
+
+struct Platter {
+    dice: Dice,
+    inodes: Vec<Inode>,
+    /// The names as programs see them, and as they are on the platter.
+    names: BTreeMap<String, usize>,
+    synced_names: BTreeMap<String, usize>,
+    /// The changes of names since the last sync.
+    links: Vec<Link>,
+    /// How many further changes succeed. All later ones fail, as on a full or broken disk.
+    fails_after: Option<usize>,
+    omitted: Option<Omitted>,
+}
+
+/// An atomic change of names: one that goes, and one that comes with its inode.
+type Link = (Option<String>, Option<(String, usize)>);
+
+#[derive(Default)]
+struct Inode {
+    cached: Vec<u8>,
+    synced: Vec<u8>,
+    dirty: Vec<Change>,
+}
+
+enum Change {
+    Write(usize, Vec<u8>),
+    Truncate(usize),
+}
+
+impl Change {
+    fn apply(&self, file: &mut Vec<u8>) {
+        match self {
+            Change::Write(offset, bytes) => {
+                file.resize(file.len().max(offset + bytes.len()), 0);
+                file[*offset..][..bytes.len()].copy_from_slice(bytes);
+            }
+            Change::Truncate(size) => file.resize(*size, 0),
+        }
+    }
+}
+
+impl Inode {
+    fn change(&mut self, change: Change) {
+        change.apply(&mut self.cached);
+        self.dirty.push(change);
+    }
+
+    fn sync(&mut self) {
+        self.dirty.drain(..).for_each(|change| change.apply(&mut self.synced));
+    }
+
+    /// Writes some of the changes, or parts of them, and forgets the rest.
+    fn sync_at_random(&mut self, dice: &mut Dice) {
+        for change in self.dirty.drain(..) {
+            match (dice.below(3), change) {
+                (0, _) => {}
+                (1, Change::Write(offset, bytes)) => {
+                    for (number, sector) in bytes.chunks(SECTOR).enumerate().filter(|_| dice.below(3) > 0) {
+                        Change::Write(offset + number * SECTOR, sector.to_vec()).apply(&mut self.synced);
+                    }
+                }
+                (_, change) => change.apply(&mut self.synced),
+            }
+        }
+    }
+}
+
+impl Platter {
+    fn permit(&mut self) -> io::Result<()> {
+        match &mut self.fails_after {
+            Some(0) => return Err(io::ErrorKind::StorageFull.into()),
+            Some(left) => *left -= 1,
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn link(&mut self, old: Option<&str>, new: Option<(&str, usize)>) {
+        let link = (old.map(str::to_owned), new.map(|(name, inode)| (name.to_owned(), inode)));
+        relink(&mut self.names, link.clone());
+        self.links.push(link);
+    }
+
+    fn inode(&self, name: &str) -> io::Result<usize> {
+        self.names.get(name).copied().ok_or(io::ErrorKind::NotFound.into())
+    }
+
+    fn sync_names(&mut self) {
+        self.links.clear();
+        self.synced_names = self.names.clone();
+    }
+}
+
+fn relink(names: &mut BTreeMap<String, usize>, (old, new): Link) {
+    old.map(|old| names.remove(&old));
+    names.extend(new);
+}
+
+impl Disk {
+    pub fn new(seed: u64, omitted: Option<Omitted>) -> Disk {
+        let (names, synced_names) = Default::default();
+        let (inodes, links) = Default::default();
+        let platter = Platter { dice: Dice(seed), inodes, names, synced_names, links, fails_after: None, omitted };
+        Disk(Arc::new(Mutex::new(platter)))
+    }
+
+    pub fn fail_after(&self, changes: Option<usize>) {
+        self.0.lock().fails_after = changes;
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.0.lock().fails_after == Some(0)
+    }
+
+    pub fn cut_power(&self) {
+        let Platter { dice, inodes, names, synced_names, links, .. } = &mut *self.0.lock();
+        links.drain(..).filter(|_| dice.below(2) == 0).for_each(|link| relink(synced_names, link));
+        names.clone_from(synced_names);
+        for inode in names.values() {
+            let inode = &mut inodes[*inode];
+            inode.sync_at_random(dice);
+            inode.cached.clone_from(&inode.synced);
+        }
+    }
+
+    /// Writes the whole cache back, as the kernel does after a while.
+    pub fn write_back(&self) {
+        let platter = &mut *self.0.lock();
+        platter.inodes.iter_mut().for_each(Inode::sync);
+        platter.sync_names();
+    }
+
+    /// The size of each file, also of those in subdirectories.
+    pub fn sizes(&self) -> BTreeMap<String, usize> {
+        let platter = self.0.lock();
+        platter.names.iter().map(|(name, inode)| (name.clone(), platter.inodes[*inode].cached.len())).collect()
+    }
+
+    /// Changes a file behind the replica's back, in the cache and on the platter.
+    pub fn edit(&self, name: &str, edit: impl Fn(&mut Vec<u8>)) {
+        let mut platter = self.0.lock();
+        let inode = platter.inode(name).expect("a file");
+        edit(&mut platter.inodes[inode].cached);
+        edit(&mut platter.inodes[inode].synced);
+    }
+
+    pub fn delete(&self, name: &str) {
+        let mut platter = self.0.lock();
+        platter.names.remove(name);
+        platter.synced_names.remove(name);
+    }
+
+    /// Flips a bit of a file, cuts it short, zeroes a part of it, or deletes it.
+    pub fn damage(&self, dice: &mut Dice) {
+        self.write_back();
+        let files = Vec::from_iter(self.sizes().into_iter().filter(|(name, size)| !name.contains('/') && *size > 0));
+        let Some((name, size)) = files.get(dice.below(files.len().max(1))) else { return };
+        let at = dice.below(*size);
+        match dice.below(4) {
+            0 => self.edit(name, |bytes| bytes.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 4)),
+            1 => self.edit(name, |bytes| bytes.truncate(at)),
+            2 => self.edit(name, |bytes| bytes.iter_mut().skip(at).take(8 * SECTOR).for_each(|byte| *byte = 0)),
+            _ => self.delete(name),
+        }
+    }
+
+    fn handle(&self, name: &str, inode: usize) -> Arc<dyn File> {
+        Arc::new(Handle { disk: self.clone(), name: name.to_owned(), inode })
+    }
+}
+
+impl Files for Disk {
+    fn list(&self) -> io::Result<Vec<String>> {
+        let platter = self.0.lock();
+        let mut names = Vec::from_iter(platter.names.keys().filter_map(|name| name.split('/').next()));
+        names.dedup();
+        Ok(names.into_iter().map(str::to_owned).collect())
+    }
+
+    fn create(&self, name: &str) -> io::Result<Arc<dyn File>> {
+        let mut platter = self.0.lock();
+        platter.permit()?;
+        let inode = platter.inodes.len();
+        platter.inodes.push(Inode::default());
+        platter.link(None, Some((name, inode)));
+        Ok(self.handle(name, inode))
+    }
+
+    fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
+        Ok(self.handle(name, self.0.lock().inode(name)?))
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        let mut platter = self.0.lock();
+        platter.permit()?;
+        platter.inode(name)?;
+        platter.link(Some(name), None);
+        Ok(())
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        let mut platter = self.0.lock();
+        platter.permit()?;
+        let inode = platter.inode(from)?;
+        platter.link(Some(from), Some((to, inode)));
+        Ok(())
+    }
+
+    fn move_into(&self, name: &str, subdirectory: &str) -> io::Result<()> {
+        self.rename(name, &format!("{subdirectory}/{name}"))
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        let mut platter = self.0.lock();
+        platter.permit()?;
+        if platter.omitted != Some(Omitted::Directory) {
+            platter.sync_names();
+        }
+        Ok(())
+    }
+}
+
+struct Handle {
+    disk: Disk,
+    name: String,
+    inode: usize,
+}
+
+impl File for Handle {
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.disk.0.lock().inodes[self.inode].cached.len() as u64)
+    }
+
+    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let platter = self.disk.0.lock();
+        let bytes = platter.inodes[self.inode].cached.get(offset as usize..offset as usize + buffer.len());
+        buffer.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
+        Ok(())
+    }
+
+    /// A write that fails has written a part of its bytes.
+    fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let mut platter = self.disk.0.lock();
+        let permitted = platter.permit();
+        let len = if permitted.is_ok() { bytes.len() } else { platter.dice.below(bytes.len() + 1) };
+        platter.inodes[self.inode].change(Change::Write(offset as usize, bytes[..len].to_vec()));
+        permitted
+    }
+
+    fn truncate(&self, size: u64) -> io::Result<()> {
+        let mut platter = self.disk.0.lock();
+        platter.permit()?;
+        platter.inodes[self.inode].change(Change::Truncate(size as usize));
+        Ok(())
+    }
+
+    /// After a sync that fails, the cache keeps bytes that no later sync writes, as on Linux.
+    fn sync(&self) -> io::Result<()> {
+        let platter = &mut *self.disk.0.lock();
+        if let Err(error) = platter.permit() {
+            platter.inodes[self.inode].sync_at_random(&mut platter.dice);
+            return Err(error);
+        }
+        if !matches!(platter.omitted, Some(Omitted::Files(prefix)) if self.name.starts_with(prefix)) {
+            platter.inodes[self.inode].sync();
+        }
+        Ok(())
+    }
+
+    fn as_std(&self) -> Option<&std::fs::File> {
+        None
+    }
+}
