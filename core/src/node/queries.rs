@@ -2,6 +2,7 @@
 
 use evensong_proto::control::ControlRequest;
 use evensong_proto::ids::{ClientId, GroupName, NodeId};
+use evensong_proto::replica::Notice;
 use evensong_proto::votequorum::Info;
 use evensong_proto::{cmap, Payload, Request, Service, Status};
 
@@ -152,6 +153,11 @@ impl Node {
     /// Whether any client tracks the creation of statistics keys. If so, the caller must report each new key at once.
     pub fn tracks_stats(&self) -> bool {
         self.control.registry.cmap().tracks_stats()
+    }
+
+    /// The notices of the local replicas that do not work.
+    pub fn replica_notices(&self) -> impl Iterator<Item = &Notice> {
+        self.control.registry.cmap().replica_notices()
     }
 
     /// The ring's statistics as of the latest call.

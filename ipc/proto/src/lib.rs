@@ -20,6 +20,7 @@ pub mod ids;
 mod layout;
 pub mod pload;
 pub mod quorum;
+pub mod replica;
 pub mod reply;
 pub mod request;
 pub mod saf;

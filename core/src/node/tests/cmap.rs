@@ -4,6 +4,7 @@ use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::{ControlEvent, ControlRequest};
 use evensong_proto::ids::LinkId;
 use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::replica::{Notice, NOTICE_KEY, WAITING};
 use evensong_proto::Status;
 use evensong_proto::Value;
 use evensong_proto::{Request as Asked, Service};
@@ -190,6 +191,24 @@ fn force_gather_forms_a_new_ring() {
     assert_eq!((bench.set("runtime.force_gather", Value::text("no")).0, rings(&bench)), (1, 1));
     assert_eq!((bench.set("runtime.force_gather", Value::text("yes")).0, rings(&bench)), (1, 2));
     bench.has("runtime.force_gather", Value::text("no"));
+}
+
+#[test]
+fn a_connection_has_one_notice_which_ends_with_it() {
+    let mut bench = Bench::new(&[]);
+    bench.ask(Request::UseMap { map: 1 });
+    let mut notice = Notice::new("replica:a", 7);
+    for text in ["quorum", "a snapshot"] {
+        notice.set(WAITING, text);
+        assert_eq!(bench.set(NOTICE_KEY, Value::Binary(notice.encode())).0, Status::Ok as u32);
+    }
+    for invalid in [Value::U8(1), Value::Binary(b"\xff".to_vec())] {
+        assert_eq!(bench.set(NOTICE_KEY, invalid).0, Status::InvalidParam as u32);
+    }
+    assert_eq!(Vec::from_iter(bench.node.replica_notices()), [&notice]);
+    assert_eq!(bench.ask(Request::Get { key: NOTICE_KEY.to_owned() }).0, Status::NotExist as u32);
+    bench.feed(Input::Disconnect { client: ClientId(0) });
+    assert_eq!(bench.node.replica_notices().count(), 0);
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use evensong_proto::cmap::{Answer, Entry, Request};
 use evensong_proto::ids::ClientId;
+use evensong_proto::replica::{Notice, NOTICE_KEY};
 use evensong_proto::{Status, Value, REPLY_SIZE, VALUE_MAX};
 
 use super::guarded::is_read_only;
@@ -42,6 +43,8 @@ pub struct Client {
     iterations: BTreeMap<u64, Iteration>,
     /// Whether it may read [`SECRET_KEY`].
     pub privileged: bool,
+    /// Why the replica that has opened this connection does not work.
+    pub notice: Option<Box<Notice>>,
 }
 
 fn status(refused: Refused) -> Status {
@@ -77,6 +80,7 @@ impl Client {
         let map = if self.map == STATS { &mut maps.stats } else { &mut maps.config };
         let done = |result: Result<(), Refused>| result.map(|()| None).map_err(status);
         match request {
+            Request::Set { key, value } if self.map == STATS && key == NOTICE_KEY => self.set_notice(&value),
             Request::Set { key, .. } if self.map == STATS && cleared_by(&key).is_some() => Ok(None),
             Request::Set { key, .. } | Request::Delete { key } | Request::Adjust { key, .. } if self.map == STATS => {
                 Err(if key.starts_with(CLEAR) { Status::NotSupported } else { Status::Access })
@@ -136,6 +140,13 @@ impl Client {
             }
             Request::UseMap { .. } => Err(Status::NotExist),
         }
+    }
+
+    fn set_notice(&mut self, value: &Value) -> Result<Option<Answer>, Status> {
+        let Value::Binary(bytes) = value else { return Err(Status::InvalidParam) };
+        let notice = Notice::decode(bytes).ok_or(Status::InvalidParam)?;
+        self.notice = Some(Box::new(notice));
+        Ok(None)
     }
 
     fn bulk(&mut self, iteration: u64, map: &Map, secret: Option<&InlineKey>) -> Result<Answer, Status> {

@@ -20,6 +20,7 @@ use evensong_proto::cmap::{Answer, Request, BULK_KEY};
 use evensong_proto::control::{ControlAnswer, ControlRequest};
 use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{ClientId, NodeId};
+use evensong_proto::replica::Notice;
 use evensong_proto::{Reply, ReplyBody, Status, TotemConfchg, Value};
 
 use self::clients::Client;
@@ -167,6 +168,11 @@ impl Cmap {
     /// Whether a client has selected the statistics map.
     pub fn reads_stats(&self, client: ClientId) -> bool {
         self.clients.get(client).is_some_and(|state| state.map == STATS)
+    }
+
+    /// The notices of the local replicas.
+    pub fn replica_notices(&self) -> impl Iterator<Item = &Notice> {
+        self.clients.iter().filter_map(|(_, state)| state.notice.as_deref())
     }
 
     /// Whether any client tracks statistics.
