@@ -9,6 +9,7 @@ mod health {
     pub mod diagnosis;
     pub mod fuzz;
     mod overload;
+    mod replicas;
     mod summary;
 }
 

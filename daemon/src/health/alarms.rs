@@ -42,10 +42,28 @@ pub struct Circumstances<'a> {
     pub now: Instant,
 }
 
+/// What stays the same while a problem lasts.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Identity {
+    kind: Kind,
+    link: Option<u8>,
+    nodes: Vec<u32>,
+    /// The group and the process of a replica.
+    replica: Option<(String, u32)>,
+}
+
+impl Identity {
+    fn of(problem: &Problem) -> Identity {
+        let nodes = if RING_WIDE.contains(&problem.kind) { Vec::new() } else { problem.nodes.clone() };
+        let replica = problem.replica.as_ref().map(|replica| (replica.group.clone(), replica.pid));
+        Identity { kind: problem.kind, link: problem.link, nodes, replica }
+    }
+}
+
 /// The current problems.
 #[derive(Debug, Default)]
 pub struct Alarms {
-    current: BTreeMap<(Kind, Option<u8>, Vec<u32>), Alarm>,
+    current: BTreeMap<Identity, Alarm>,
     /// For each absent node: when its absence began, and the cause that was last reported.
     absences: BTreeMap<u32, (Instant, Option<Problem>)>,
     /// The members at the last update.
@@ -69,9 +87,8 @@ impl Alarms {
     ) -> Vec<Record> {
         let (mut before, mut raised) = (std::mem::take(&mut self.current), Vec::new());
         for problem in problems {
-            let nodes = if RING_WIDE.contains(&problem.kind) { Vec::new() } else { problem.nodes.clone() };
             let (began, grace) = if problem.kind == Kind::Delivery { (progress, DELIVERY_GRACE) } else { (now, GRACE) };
-            let key = (problem.kind, problem.link, nodes);
+            let key = Identity::of(problem);
             let earlier = before.remove(&key).unwrap_or(Alarm { noticed: now, began, reported: None });
             let alarm = self.current.entry(key).or_insert(earlier);
             if alarm.reported.is_none() && now - alarm.noticed >= grace {

@@ -65,9 +65,10 @@ mod tests {
         }
 
         #[test]
-        fn no_damage_to_a_summary_makes_the_diagnosis_panic(at in 0usize..150, byte: u8) {
+        fn no_damage_to_a_summary_makes_the_diagnosis_panic(at in 0usize..230, byte: u8) {
             let mut text = br#"{"ring":8,"version":"1","settings":{"a":"b"},"reload":{"request":[8,1],"error":"x"},
-                "findings":[{"kind":"link_down","link":1,"peers":[3],"figure":9}]}"#.to_vec();
+                "findings":[{"kind":"link_down","link":1,"peers":[3],"figure":9}],
+                "replicas":{"named":[{"group":"g","pid":7,"conditions":{"waiting":"x"}}],"unnamed":1}}"#.to_vec();
             text.retain(|byte| !byte.is_ascii_whitespace());
             text.insert(at, byte);
             super::run(&text);

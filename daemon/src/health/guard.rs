@@ -9,6 +9,7 @@ use std::time::Instant;
 use evensong_core::containment::contain_panic;
 
 use super::diagnosis::{self, Problem};
+use super::replicas::Replicas;
 use super::summary::Summary;
 use super::{failure_findings, Health};
 use crate::failures::{self, Operation};
@@ -49,7 +50,8 @@ impl Guarded {
     /// Replaces a review.
     fn list_failures(&mut self, now: Instant) {
         let Health { summary, problems, reviewed, setup, .. } = &mut self.health;
-        *summary = Summary { findings: failure_findings(&[], now), ..std::mem::take(summary) }.bounded();
+        let (findings, replicas) = (failure_findings(&[], now), Replicas::default());
+        *summary = Summary { findings, replicas, ..std::mem::take(summary) }.bounded();
         (*problems, *reviewed) = (diagnosis::own_problems(&setup.layout, setup.node, summary), Some(now));
     }
 

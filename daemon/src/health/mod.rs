@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `peers`, `peer`, `link` | track the other nodes and the links to them |
 //! | `local`, `overload`, `reloads`, `inspector` | collect evidence about the local node and its next start |
+//! | `replicas` | defines what a summary says about the replicas of applications |
 //! | `setup` | extracts the settings that the diagnosis needs |
 //! | `summary` | defines the findings and their encoding |
 //! | `diagnosis` | derives the problems from all summaries |
@@ -26,6 +27,7 @@ mod overload;
 mod peer;
 mod peers;
 mod reloads;
+mod replicas;
 mod setup;
 mod summary;
 
@@ -53,6 +55,7 @@ pub use self::peer::LivenessSign;
 use self::peer::Viewpoint;
 use self::peers::Peers;
 use self::reloads::Reloads;
+use self::replicas::Replicas;
 pub use self::setup::Setup;
 pub use self::summary::{Finding, Kind, Summary};
 use crate::failures::{self, Operation};
@@ -313,7 +316,8 @@ impl Health {
         findings.extend(self.overload.finding(&findings, now));
         let settings = self.setup.shared_settings(node.config(), |key| node.map().get(key));
         let (ring, version) = (self.peers.ring.seq, std::mem::take(&mut self.summary.version));
-        self.summary = Summary { ring, version, settings, reload: self.reloads.last.clone(), findings }.bounded();
+        let (reload, replicas) = (self.reloads.last.clone(), Replicas::new(node.replica_notices()));
+        self.summary = Summary { ring, version, settings, reload, findings, replicas }.bounded();
         let progress = now.checked_sub(duration(report.since_progress)).unwrap_or(now);
         self.problems = diagnose(&self.cluster(node, report));
         self.record_changes(progress, now);

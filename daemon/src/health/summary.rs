@@ -9,6 +9,8 @@ use evensong_core::service::summary::SUMMARY_MAX;
 use evensong_proto::ids::NODES_MAX;
 use serde::{Deserialize, Serialize};
 
+use super::replicas::Replicas;
+
 /// Most findings in a summary.
 const FINDINGS_MAX: usize = 48;
 /// Most settings in a summary.
@@ -92,6 +94,8 @@ pub enum Kind {
     ClientBlocked,
     ClientBehind,
     ClientLimit,
+    /// A replica of an application waits, or keeps failing.
+    Replica,
     // The next four kinds are only evidence, and are never reported as problems.
     /// Packets from an absent node arrive.
     Heard,
@@ -185,12 +189,17 @@ pub struct Summary {
     pub reload: Option<Reload>,
     /// The evidence.
     pub findings: Vec<Finding>,
+    /// The local replicas that do not work. They are no findings, so that they displace none, and so that earlier
+    /// releases ignore them.
+    #[serde(skip_serializing_if = "Replicas::is_empty")]
+    pub replicas: Replicas,
 }
 
 impl Summary {
     /// Applies the limits, which bound the work of a diagnosis.
     pub fn bounded(mut self) -> Summary {
         let mut remaining = NAMED_MAX;
+        self.replicas = self.replicas.bounded();
         self.findings.truncate(FINDINGS_MAX);
         self.findings
             .retain(|finding| remaining.checked_sub(finding.peers.len()).map(|rest| remaining = rest).is_some());
@@ -204,15 +213,28 @@ impl Summary {
         self
     }
 
-    /// Encodes the summary. If it is too large, findings are dropped from the end.
+    /// Encodes the summary. If it is too large, first replicas and then findings are dropped from the end.
     pub fn encode(&self) -> Vec<u8> {
         let mut sent = self.clone();
         loop {
             let bytes = serde_json::to_vec(&sent).expect("a summary has only numbers and strings");
-            if bytes.len() <= SUMMARY_MAX || sent.findings.pop().is_none() {
+            if bytes.len() <= SUMMARY_MAX {
+                return bytes;
+            }
+            let is_shorter = sent.shorten();
+            if !is_shorter {
                 return bytes;
             }
         }
+    }
+
+    /// Drops the least important entry. Returns false if none is left.
+    fn shorten(&mut self) -> bool {
+        let has_dropped_replica = self.replicas.shorten();
+        if has_dropped_replica {
+            return true;
+        }
+        self.findings.pop().is_some()
     }
 
     /// Reads a peer's summary.
@@ -220,11 +242,13 @@ impl Summary {
         serde_json::from_slice(bytes).ok().map(Summary::bounded)
     }
 
-    /// Whether the two summaries are equal apart from `version` and from the `detail` and `figure` of their findings.
+    /// Whether the two summaries are equal apart from `version`, the `detail` and `figure` of their findings, and the
+    /// conditions of their replicas.
     pub fn is_like(&self, other: &Summary) -> bool {
         let alike =
             |(one, two): (&Finding, &Finding)| (one.kind, one.link, &one.peers) == (two.kind, two.link, &two.peers);
         (self.ring, &self.settings, &self.reload) == (other.ring, &other.settings, &other.reload)
+            && self.replicas.is_like(&other.replicas)
             && self.findings.len() == other.findings.len()
             && self.findings.iter().zip(&other.findings).all(alike)
     }
@@ -233,6 +257,7 @@ impl Summary {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::health::replicas::Replica;
 
     #[test]
     fn a_later_release_can_add_fields_and_kinds() {
@@ -243,6 +268,21 @@ mod tests {
         assert_eq!(summary.findings, [down, Finding::new(Kind::Other, "many")]);
         assert_eq!(Summary::decode(&summary.encode()), Some(summary));
         assert_eq!([&b""[..], b"{", b"\xff", br#"{"ring":-1}"#].map(Summary::decode), [const { None }; 4]);
+    }
+
+    #[test]
+    fn replicas_are_bounded_and_displace_no_finding() {
+        let conditions = BTreeMap::from_iter((0..9).map(|name| (name.to_string(), "\x1b".repeat(5000))));
+        let named = vec![Replica { group: "replica:a".to_owned(), pid: 7, conditions }; 20];
+        let findings = vec![Finding::new(Kind::Slow, "a".repeat(200)); FINDINGS_MAX];
+        let summary = Summary { findings, replicas: Replicas { named, unnamed: 1 }, ..Summary::default() }.bounded();
+        assert_eq!((summary.replicas.named.len(), summary.replicas.unnamed), (8, 13));
+        assert!(summary.replicas.named[0].conditions["0"].starts_with(r"\x1B\x1B"));
+
+        assert!(summary.encode().len() <= SUMMARY_MAX);
+        let Summary { findings, replicas, .. } = Summary::decode(&summary.encode()).expect("valid");
+        assert_eq!(findings, summary.findings);
+        assert!(replicas.unnamed > 13 && replicas.named.len() + replicas.unnamed == 21, "{replicas:?}");
     }
 
     #[test]

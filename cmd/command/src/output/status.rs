@@ -249,6 +249,22 @@ pub struct Problem {
     pub what: String,
     /// Suggested remedy.
     pub advice: String,
+    /// For the kind `replica`, the replica concerned, which runs on the node in `nodes`. Absent otherwise, and for the
+    /// problem that counts the further replicas of a node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replica: Option<Replica>,
+}
+
+/// A replica of an application that waits, or that keeps failing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Replica {
+    /// The name of its process group, as in `groups`.
+    pub group: String,
+    /// Its process ID, as in `groups`.
+    pub pid: u32,
+    /// Texts for operators, whose wording may change: `waiting` says what it waits for, and `retrying` has the error of
+    /// a step that it keeps repeating. Later releases may add conditions.
+    pub conditions: BTreeMap<String, String>,
 }
 
 /// The impact of a problem.

@@ -20,6 +20,7 @@ pub fn up(status: &Snapshot, stats: &Keys) -> String {
     encode(true, |out| {
         cluster(out, status, stats);
         problems(out, status);
+        replicas(out, status);
         quorum(out, &status.quorum);
         // A single node has no token.
         if status.ring.transport != "none" {
@@ -92,6 +93,18 @@ fn problems(out: &Samples, status: &Snapshot) {
                 "A problem, for each node that it names.",
                 true,
             );
+        }
+    }
+}
+
+fn replicas(out: &Samples, status: &Snapshot) {
+    for problem in &status.problems {
+        let (Some(replica), [node]) = (&problem.replica, &problem.nodes[..]) else { continue };
+        let out = out.label("node_id", node).label("name", status.title(*node));
+        let out = out.label("group", &replica.group).label("pid", replica.pid);
+        for (condition, text) in &replica.conditions {
+            let out = out.label("condition", condition).label("text", text);
+            out.flag("replica_condition", "What a replica waits for, or the error that it keeps getting.", true);
         }
     }
 }

@@ -12,6 +12,7 @@ mod layout;
 mod links;
 mod members;
 mod quorum;
+mod replicas;
 mod sandbox;
 
 use evensong_core::health::Diagnosis;
@@ -22,6 +23,7 @@ use serde::Serialize;
 pub use self::advice::Advice;
 pub use self::causes::Cause;
 pub use self::layout::{Layout, Listed};
+use super::replicas::Replica;
 use super::summary::{Finding, Kind, Summary};
 
 /// Maximum number of problems that are reported.
@@ -88,6 +90,9 @@ pub struct Problem {
     pub what: String,
     /// The remedy.
     pub advice: String,
+    /// The replica concerned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replica: Option<Replica>,
     /// The nodes whose absence it explains.
     #[serde(skip)]
     pub absent: Vec<u32>,
@@ -106,6 +111,7 @@ impl Problem {
             link: None,
             what: what.into(),
             advice: advice.into(),
+            replica: None,
             absent: Vec::new(),
             cause: None,
         }
@@ -181,6 +187,8 @@ pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
     if cluster.layout.is_sandbox {
         problems = problems.into_iter().map(sandbox::advise).collect();
     }
+    // The replicas come last, because a fault of the cluster makes all of them wait.
+    problems.extend(replicas::problems(cluster));
     problems.sort_by_key(|problem| problem.severity);
     problems.into_iter().take(PROBLEMS_MAX).map(Problem::printable).collect()
 }
