@@ -5,6 +5,7 @@
 //! recognized, and `nodes` how the cluster's nodes can change.
 
 mod active;
+mod announcer;
 mod backoff;
 mod compaction;
 mod current;

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
+use super::announcer::Announcer;
+use super::embedding::Spawn;
 use crate::{Change, Daemon, Error, Group, Map, Quorum, Result, Value, Watch};
 
 /// How long `refresh` waits for the daemon. It is short, because `refresh` blocks the replica's thread, which must go
@@ -22,6 +24,7 @@ pub struct Size {
 
 pub struct Surroundings {
     daemon: Daemon,
+    group_name: String,
     quorum: Watch<Quorum>,
     is_quorate: bool,
     reloads: Watch<Change>,
@@ -38,9 +41,17 @@ impl Surroundings {
     pub fn connect(daemon: &Daemon, name: &str) -> Result<(Surroundings, Group)> {
         let (mut quorum, configuration) = (daemon.watch_quorum()?, Map::configuration(daemon)?);
         let (is_quorate, reloads) = (daemon.first(&mut quorum)?.quorate, configuration.watch("config.")?);
-        let (size, group) = (read_size(&configuration)?, Group::connect(daemon, format!("replica:{name}").as_bytes())?);
+        let group_name = format!("replica:{name}");
+        let (size, group) = (read_size(&configuration)?, Group::connect(daemon, group_name.as_bytes())?);
         let daemon = daemon.clone().with_timeout(REFRESH_TIMEOUT);
-        Ok((Surroundings { daemon, quorum, is_quorate, reloads, size, refresh_at: None, failure: None }, group))
+        let surroundings =
+            Surroundings { daemon, group_name, quorum, is_quorate, reloads, size, refresh_at: None, failure: None };
+        Ok((surroundings, group))
+    }
+
+    /// An announcer for this replica, whose thread `spawn` starts.
+    pub fn announcer(&self, spawn: Spawn) -> Announcer {
+        Announcer::new(&self.daemon, &self.group_name, spawn)
     }
 
     /// Becomes readable when there may be a new quorum state.

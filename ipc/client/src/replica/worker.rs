@@ -8,6 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use evensong_proto::request::{JOIN_EXPENDABLE, JOIN_TRANSITIONAL};
 
+use super::announcer::Announcer;
 use super::current::Outcome;
 use super::disk::{self, Contents, DiskThreads, Opened, Owner};
 use super::link::{Link, SnapshotWriter, TICK_MS};
@@ -71,6 +72,7 @@ impl Start {
         }
         let worker = Worker {
             shared: Arc::clone(&shared),
+            announcer: surroundings.announcer(spawn),
             link: Link::new(protocol, group, surroundings, threads),
             finished: Load::default(),
             state_changes: 0,
@@ -84,6 +86,7 @@ impl Start {
 struct Worker<S: StateMachine> {
     shared: Arc<Shared<S>>,
     link: Link<Caller<S::Output>>,
+    announcer: Announcer,
     /// The calls that have ended since the last `exchange`.
     finished: Load,
     state_changes: u64,
@@ -160,6 +163,7 @@ impl<S: StateMachine> Worker<S> {
         self.ticked = now;
         self.link.protocol.expire(now);
         self.report_failures();
+        self.announcer.announce(&self.shared.status(), now);
         if self.link.surroundings.refresh(now)? {
             self.link.protocol.set_nodes(self.link.nodes(), &self.link.surroundings.size().listed);
         }
