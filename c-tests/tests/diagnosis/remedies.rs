@@ -11,7 +11,7 @@ use c_tests::stage;
 
 use self::Test::{By, Elsewhere, InCore, InDiagnosis, NotInStatus};
 use crate::faults::{FAULTS, SLOW_FAULTS};
-use crate::{changes, quorum, waits};
+use crate::{changes, quorum, replicas, waits};
 
 enum Test {
     /// The row or case with this name follows the remedy.
@@ -125,6 +125,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("Check whether that process hangs", By("client blocks its group")),
     ("No action is needed if it catches up", By("client hangs")),
     ("Look for a program that leaks connections", By("too many clients")),
+    ("start or repair the replicas that the group needs", By("replica waits for a node")),
     ("Run evensong status there", InDiagnosis),
 
     // A ring that waits.
@@ -233,7 +234,8 @@ fn assert_quotes(directory: &str, file: &str, words: &str) {
 #[test]
 fn every_listed_test_exists() {
     let faults = FAULTS.iter().chain(SLOW_FAULTS).map(|fault| fault.name);
-    let cases = [quorum::CASES, changes::CASES, waits::CASES].into_iter().flatten().map(|case| case.name);
+    let cases =
+        [quorum::CASES, changes::CASES, waits::CASES, replicas::CASES].into_iter().flatten().map(|case| case.name);
     let names: Vec<&str> = faults.chain(cases).collect();
     for (words, test) in REMEDIES {
         match test {
