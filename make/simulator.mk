@@ -21,7 +21,7 @@ CAMPAIGN_SEEDS   ?=
 CAMPAIGN_SECONDS ?= $(if $(CAMPAIGN_SEEDS),,600)
 CAMPAIGN_STATE   ?= target/campaign.json
 
-.PHONY: campaign sim sim-check sim-contract sim-failover sim-relay sim-large sim-hashes mutations quorum-search
+.PHONY: campaign sim sim-check sim-contract sim-failover sim-relay sim-large sim-replica sim-hashes mutations quorum-search
 
 help-all::
 	@echo
@@ -34,6 +34,7 @@ help-all::
 	@echo '  make sim-failover  50,000 simulated clusters with one bad node'
 	@echo '  make sim-relay     20,000 simulated clusters that relay bulk data under faults'
 	@echo '  make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
+	@echo '  make sim-replica   20,000 new seeds of replicated state, with power failures and disk faults'
 	@echo '  make sim-hashes    a hash of 200 simulated runs per profile, which a pure restructuring keeps'
 	@echo '  make mutations     disable one protocol rule at a time; the simulator must detect each'
 	@echo '  make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
@@ -55,6 +56,11 @@ sim-contract:
 	    $(SIM) contract $$1 --kind $$2 --seeds $(call seeds,$$3) || status=1; \
 	done; $(SIM) contract scenarios --seed 1 --seeds $(call seeds,$(SCENARIO_SEEDS)) || status=1; \
 	$(SIM) contract explore --depth 2 --one-in $(ONE_IN) && exit $$status
+
+# A test that fails prints its seeds, and the last one is the seed that has failed.
+sim-replica:
+	EVENSONG_SEED="$$(date +%s)" EVENSONG_REPLICA_SEEDS=$(call seeds,20000) \
+	    $(CARGO) test --profile plain -p evensong-client --lib replica::tests
 
 sim-failover:
 	$(SIM) --profile failover --seeds $(call seeds,50000) --keep-going

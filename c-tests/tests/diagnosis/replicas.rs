@@ -81,7 +81,7 @@ fn wait_for_absent_node(scene: &mut Scene) {
     drop(second);
     let second = start(2);
     let text = "the replica on node 3, which may have newer updates: bring it back, and do not restart the running \
-                replicas";
+                replicas; if it is gone for good, let a program call stop_waiting";
     let pid = std::process::id();
     let replica = json!({ "group": "replica:table", "pid": pid, "conditions": { "waiting": text } });
     for node in [1, 2, 3] {
@@ -98,11 +98,20 @@ fn wait_for_absent_node(scene: &mut Scene) {
         "{metrics}"
     );
 
-    let _third = start(3);
+    let third = start(3);
     assert_eq!(second.wait_until_ready(TIMEOUT), Ok(()));
     scene.await_health("once the replica is back");
     assert!(!scene.evensong(3, "metrics").stdout.contains("replica_condition"));
     assert_eq!(first.update(b"again"), Ok(()));
+
+    // The other remedy of the text.
+    drop(third);
+    drop(second);
+    let _second = start(2);
+    await_replicas(scene, 3, &[(1, &replica), (2, &replica)]);
+    assert_eq!(first.stop_waiting(), Ok(()));
+    scene.await_health("once the wait is ended");
+    assert_eq!(first.update(b"without node 3"), Ok(()));
 }
 
 fn fail_snapshots(scene: &mut Scene) {

@@ -17,6 +17,8 @@ pub const NOTICE_KEY: &str = "stats.replica.notice";
 pub const WAITING: &str = "waiting";
 /// The condition whose text is the error of a step that the replica keeps repeating.
 pub const RETRYING: &str = "retrying";
+/// The condition whose text says what was damaged in the directory of a replica that waits.
+pub const DAMAGE: &str = "damage";
 
 /// Most conditions in a notice.
 const CONDITIONS_MAX: usize = 4;

@@ -38,8 +38,9 @@ impl ElectionOptions {
         ElectionOptions { replica: self.replica.directory(path), ..self }
     }
 
-    /// How long a leader may take from the return of one campaign to the next. The default is 10 s, and the minimum 2 s.
-    /// Use the same lease for every candidate, because each also applies its own to a candidate whose process is stopped.
+    /// How long a leader may take from the return of one campaign to the next. The default is 10 s, and the minimum 2
+    /// s. Use the same lease for every candidate, because each also applies its own to a candidate whose process is
+    /// stopped.
     pub fn lease(self, lease: Duration) -> ElectionOptions {
         ElectionOptions { lease, ..self }
     }

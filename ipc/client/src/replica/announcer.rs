@@ -10,7 +10,7 @@ use std::sync::mpsc::{sync_channel, Receiver, RecvTimeoutError, SyncSender};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use evensong_proto::replica::{Notice, NOTICE_KEY, RETRYING, WAITING};
+use evensong_proto::replica::{Notice, DAMAGE, NOTICE_KEY, RETRYING, WAITING};
 
 use super::embedding::Spawn;
 use super::{Status, Wait};
@@ -76,7 +76,10 @@ impl Announcer {
     }
 
     fn notice_of(&self, status: &Status) -> Option<Notice> {
+        // The damage explains a wait. Once the replica has recovered, it is no longer a problem of the group.
+        let damage = if status.waiting.is_some() { status.damage.clone() } else { None };
         let conditions = [
+            (DAMAGE, damage),
             (WAITING, status.waiting.as_ref().map(Wait::to_string)),
             (RETRYING, status.retrying.as_ref().map(Error::to_string)),
         ];

@@ -65,8 +65,8 @@ impl<S> Current<S> {
 }
 
 impl<S: StateMachine> Current<S> {
-    /// Applies the entry that leads to `version`, and returns the outcome if a call has submitted that entry. The caller
-    /// sets `self.version` after the last of its entries.
+    /// Applies the entry that leads to `version`, and returns the outcome if a call has submitted that entry. The
+    /// caller sets `self.version` after the last of its entries.
     pub fn apply(&mut self, entry: &Entry, version: &Version) -> Option<Outcome<S::Output>> {
         match &entry.content {
             Content::Update { sender, data } => {

@@ -130,7 +130,8 @@ impl Donation {
         }
     }
 
-    /// Notes that any of this replica's snapshot files has grown. A compaction delays a transfer just like its own file.
+    /// Notes that any of this replica's snapshot files has grown. A compaction delays a transfer just like its own
+    /// file.
     pub fn on_growth(&mut self, now: Instant) {
         let is_awaited = !self.needs.is_empty();
         if is_awaited && now.duration_since(self.announced_at) >= PREPARING_PERIOD {

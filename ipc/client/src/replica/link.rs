@@ -1,5 +1,5 @@
-//! Connects the protocol to the group and to the disk. None of this needs the application's state, so it also runs while
-//! the state writes a snapshot.
+//! Connects the protocol to the group and to the disk. None of this needs the application's state, so it also runs
+//! while the state writes a snapshot.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};

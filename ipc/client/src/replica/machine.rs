@@ -25,7 +25,8 @@ pub trait State: Sized + Send + 'static {
     /// Decodes a snapshot. The result replaces the state; after an error the state is kept and the transfer repeated.
     fn restore(snapshot: Vec<u8>) -> io::Result<Self>;
 
-    /// Writes the bytes of [`State::snapshot`] to a file in the replica's [directory](crate::ReplicaOptions::directory).
+    /// Writes the bytes of [`State::snapshot`] to a file in the replica's
+    /// [directory](crate::ReplicaOptions::directory).
     ///
     /// Implement it for a large state, to avoid a second copy in memory. The replica also logs and acknowledges other
     /// replicas' updates during each write to `out`, which is buffered.

@@ -2,7 +2,8 @@
 //!
 //! [`Replica`] is a handle to a thread (`worker`), with which it shares the state and its requests (`shared`). The
 //! thread feeds the group's events to `protocol`, which explains the algorithm. `version` explains how losses are
-//! recognized, and `nodes` how the cluster's nodes can change.
+//! recognized, and `nodes` how the cluster's nodes can change. With a directory, `storage` decides what is written,
+//! and `disk` writes it on threads of its own.
 
 mod active;
 mod announcer;
@@ -93,23 +94,25 @@ use crate::{Daemon, Error, Result};
 ///     }
 /// }
 ///
+/// let directory = std::env::temp_dir().join(format!("journal-{}", std::process::id()));
 /// let options = || {
-///     ReplicaOptions::new(|loss| {
+///     let options = ReplicaOptions::new(|loss| {
 ///         eprintln!("journal: {loss}");
 ///         OnLoss::Continue
-///     })
+///     });
+///     options.directory(&directory)
 /// };
 /// let journal = Replica::join_with(&Daemon::from_env(), "journal", Journal(Vec::new()), options())?;
 /// journal.wait_until_ready(Duration::from_secs(10))?;
 /// let first = journal.submit(b"pipe")?;
 /// assert_eq!((journal.update(b"lined")?, first.wait()?), (9, 4));
 ///
-/// // A real program writes both to one file, and reads them at its next start.
-/// let (bytes, version) = journal.read_with_version(|journal, version| (journal.0.clone(), version.to_string()))?;
+/// // After a restart, the replica loads its directory.
 /// drop(journal);
-/// let resumed = options().resume(version.parse()?);
-/// let journal = Replica::join_with(&Daemon::from_env(), "journal", Journal(bytes), resumed)?;
+/// let journal = Replica::join_with(&Daemon::from_env(), "journal", Journal(Vec::new()), options())?;
 /// assert_eq!(journal.read(|journal| journal.0.clone())?, b"pipelined");
+/// # drop(journal);
+/// # std::fs::remove_dir_all(&directory).unwrap();
 /// # Ok::<(), evensong_client::Error>(())
 /// ```
 ///
@@ -119,20 +122,56 @@ use crate::{Daemon, Error, Result};
 /// taken as their number. Each node counts once, whatever its votes, and a quorum device does not count. So a cluster
 /// of two needs both nodes.
 ///
-/// - An update **succeeds** once replicas on more than half of the nodes hold it in memory. Successful updates and
-///   [`Replica::read`] are linearizable, and one replica's updates keep their order.
-/// - A successful update **survives while fewer than half of the nodes have lost their state** or are unreachable. A
-///   node counts as having lost its state from when its last replica ends until a new one is ready.
+/// - An update **succeeds** once replicas on more than half of the nodes hold it: synced to their directories, or else
+///   in memory. Successful updates and [`Replica::read`] are linearizable, and one replica's updates keep their order.
+/// - A successful update **survives while fewer than half of the nodes have lost their state** or are unreachable. With
+///   a directory, a node loses its state only if that directory is deleted or damaged. Without one, it does so when its
+///   last replica ends. It has its state back when a new replica is ready.
 /// - After [`Error::UnknownOutcome`], the update takes effect once or never. After any other error, it never does.
 /// - A partition without quorum, or with replicas on at most half of the nodes, returns [`Error::Unavailable`] and
 ///   keeps its state. After a merge it adopts the state of the side that went on.
 /// - A majority also waits while an absent node may have updates that the majority lacks. That is the case if fewer
 ///   than half of the nodes have a replica that kept its state, and fewer than half have a freshly started one.
 ///   (With more freshly started replicas, the guarantee has ended; see below.) [`Wait::AbsentNodes`] names the absent
-///   nodes.
+///   nodes, and [`Replica::stop_waiting`] ends the wait.
 /// - Replicas that are stopped or hang on a minority of the nodes hold up the others for about a second at each change
-///   of the group. A new replica waits for a minute if the sender of its snapshot stops. The daemon disconnects a
-///   replica that falls 160 MiB behind and then reads nothing for `evensong.replica_timeout_ms`, a second by default.
+///   of the group. The daemon disconnects a replica that falls 160 MiB behind and then reads nothing for
+///   `evensong.replica_timeout_ms`, a second by default.
+/// - If the sender of a snapshot makes no progress, another member that has the state is asked too: after 2 s if
+///   updates cannot go on without that sender, and otherwise after 15 s. Among replicas of release 0.6.0 or earlier,
+///   that takes a minute.
+///
+/// # With a directory
+///
+/// With [`ReplicaOptions::directory`], a replica logs each update to disk, and replaces the log by a snapshot from time
+/// to time. Its daemon must be later than release 0.6.0.
+///
+/// - After any restarts and power failures, a majority with intact directories goes on at once. No successful update is
+///   lost, no [`Loss`] is reported, and [stamps](Stamp) keep growing. Until the replica is ready,
+///   [`Replica::read_local`] may lack the last updates before its restart.
+/// - A replica that returns gets only the updates that it has missed, if another member's log still has them. A log
+///   keeps as many bytes as the snapshot has, but at least 8 MiB and at most 128 MiB. Otherwise it gets a snapshot.
+/// - A replica writes a snapshot when its log has outgrown the previous one and 8 MiB. Allow for five times the size of
+///   the state on the disk, plus 32 MiB. The other replicas' updates go on meanwhile. The replica's own calls wait
+///   until the state has [written the snapshot](State::write_snapshot), but not for its sync.
+/// - The first start needs a replica on every node, because empty directories look the same as lost ones.
+///
+/// | the directory | what happens |
+/// |---|---|
+/// | has a log whose last write was torn by a crash | That write, which was never acknowledged, is cut off. |
+/// | is missing or empty | [`Status::directory`] says so, and the replica gets the state from the others. |
+/// | is damaged | As in the previous row. [`Status::damage`] names the subdirectory that keeps the damaged files. |
+/// | is in use, belongs to another group or node, or has a newer format | The join fails with [`Error::Directory`]. |
+/// | fails a write or a sync, as on a full disk | The replica stops with [`Error::Storage`]. |
+///
+/// Run one replica on each node. **Never put back an earlier copy of a directory,** because the replica would not know
+/// what it has forgotten; start it with an empty one instead. For the same reason, delete a directory if its node's
+/// replica has run without it. To start a whole group from a backup, give all nodes empty directories, and one of them
+/// the data as an [initial state that counts](ReplicaOptions::initial_state_counts).
+///
+/// **To move a group to directories,** upgrade the daemons, and then make a [rolling restart](#rolling-restart) with
+/// the option. The move is complete when a ready replica reports [`Status::is_durable`] with members on all nodes.
+/// While any member lacks a directory or shares its node, the whole group has only the guarantee of memory.
 ///
 /// # Adding and removing nodes
 ///
@@ -153,13 +192,13 @@ use crate::{Daemon, Error, Result};
 ///
 /// # When the guarantee ends
 ///
-/// **The crate keeps no log on disk.** Once half of the nodes have new replicas or are removed, updates can be lost,
+/// Once half of the nodes have lost their state or are removed, updates can be lost,
 /// and the application is told of each such [`Loss`] before it happens. The application can accept the loss, or stop
 /// the replica. [Stamps](Stamp) never fall unless a loss was reported.
 ///
-/// - The replicas continue from the newest copy that any of them has: in memory, or [saved](ReplicaOptions::resume) by
-///   the application. If there is none, they start from the `initial` value of the member with the lowest node id and
-///   pid.
+/// - The replicas continue from the newest copy that any of them has: in memory, in a directory, or
+///   [saved](ReplicaOptions::resume) by the application. If there is none, they start from the `initial` value that
+///   [counts](ReplicaOptions::initial_state_counts), or else from that of the member with the lowest node id and pid.
 /// - A replica that returns with a newer copy passes it on, unless the others have made an update meanwhile. In that
 ///   case it has to discard its own. [`ReplicaOptions::wait_for_all`] prevents that.
 ///
@@ -170,20 +209,22 @@ use crate::{Daemon, Error, Result};
 ///
 /// # Rolling restart
 ///
-/// To restart or upgrade the replicas or their daemons without a loss, take one node at a time:
+/// To restart or upgrade the replicas or their daemons without an outage, and in memory without a loss, take one node
+/// at a time:
 ///
 /// 1. Check that [`Status::members`] has a replica on every node, and that none of them is [waiting](Status::waiting)
 ///    or has [failed](Status::failure).
 /// 2. Restart the node's replica, with or without its daemon.
 /// 3. Wait until [`Replica::wait_until_ready`] has succeeded in the new process. Only then does it hold the state.
 ///
-/// If the new replica waits for another node, repair that node. Restarting more replicas would lose the state.
+/// If the new replica waits for another node, repair that node. Without directories, restarting more replicas
+/// would lose the state.
 ///
 /// # Limits
 ///
-/// - A snapshot is held in memory on both sides. Updates continue during its transfer, which starts again if the
-///   snapshot's sender leaves or the membership changes. A replica that has missed a change of the group needs a
-///   snapshot.
+/// - Without a directory, a snapshot is held in memory on both sides, and a replica that has missed a change of the
+///   group needs one. Its sender acknowledges nothing while [`State::snapshot`] runs, so on three nodes all updates
+///   wait for that method. They continue during the transfer itself, which starts again if the group changes.
 /// - A replica ends with [`Error::Stopped`] if 256 MiB of updates wait for its snapshot, if it is not among the first
 ///   128 members by node id and pid, or if a method of its state or its loss handler panics. [`Status::failure`] then
 ///   has the error. A panic in the closure of a read reaches only its caller.
@@ -241,12 +282,12 @@ impl<S: StateMachine> Replica<S> {
         self.shared.wait_until_ready(timeout)
     }
 
-    /// Ends the wait for [absent nodes](Wait::AbsentNodes), for the whole group. Call it only if those nodes are gone for
-    /// good, or if their updates may be lost: every replica's loss handler is called next, and the group continues from
-    /// the newest state that is present.
+    /// Ends the wait for [absent nodes](Wait::AbsentNodes), for the whole group. Call it only if those nodes are gone
+    /// for good, or if their updates may be lost: every replica's loss handler is called next, and the group continues
+    /// from the newest state that is present.
     ///
-    /// It returns [`Error::Invalid`] if the replica does not wait for absent nodes. It has no effect while the group has
-    /// a replica of release 0.6.0 or earlier.
+    /// It returns [`Error::Invalid`] if the replica does not wait for absent nodes. It has no effect while the group
+    /// has a replica of release 0.6.0 or earlier.
     pub fn stop_waiting(&self) -> Result<()> {
         self.shared.stop_waiting()
     }

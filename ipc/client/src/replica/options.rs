@@ -109,8 +109,8 @@ impl ReplicaOptions {
         }
     }
 
-    /// Keeps the state in this directory, so that it survives restarts and power failures. The directory is created if it
-    /// is missing. [`Replica`](crate::Replica#with-a-directory) has the guarantee.
+    /// Keeps the state in this directory, so that it survives restarts and power failures. The directory is created if
+    /// it is missing. [`Replica`](crate::Replica#with-a-directory) has the guarantee.
     ///
     /// If the directory has a state, that replaces the initial one, also one that is [resumed](ReplicaOptions::resume).
     /// The replica loads its last snapshot, and applies the later updates again. So `apply` must not change anything
@@ -119,8 +119,8 @@ impl ReplicaOptions {
         ReplicaOptions { directory: Some(path.into()), ..self }
     }
 
-    /// Declares that this replica's initial state has data from which the group is to start. At a first start, the group
-    /// otherwise takes the initial state of the member with the lowest node id and pid.
+    /// Declares that this replica's initial state has data from which the group is to start. At a first start, the
+    /// group otherwise takes the initial state of the member with the lowest node id and pid.
     ///
     /// Set it on one node only, and start that node first. If several replicas set it, the group waits with
     /// [`Wait::InitialStates`](crate::Wait::InitialStates). It never replaces a state that has had an update, so it can

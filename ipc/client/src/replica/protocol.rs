@@ -224,7 +224,8 @@ impl<T> Protocol<T> {
         }
     }
 
-    /// Whether the next event may be passed on. If not, that changes after a result of the disk or the end of a snapshot.
+    /// Whether the next event may be passed on. If not, that changes after a result of the disk or the end of a
+    /// snapshot.
     pub fn can_receive(&self) -> bool {
         let Some(storage) = &self.ledger.storage else { return true };
         let is_overrun = self.saving.is_some() && self.ledger.log().bytes() > BUFFERED_MAX;
@@ -388,8 +389,8 @@ impl<T> Protocol<T> {
         }
     }
 
-    /// Returns true if the state is to write a snapshot to the directory now. Its bytes go to `extend_snapshot`, and its
-    /// result to `end_snapshot`. In between, the protocol can do everything except `advance`.
+    /// Returns true if the state is to write a snapshot to the directory now. Its bytes go to `extend_snapshot`, and
+    /// its result to `end_snapshot`. In between, the protocol can do everything except `advance`.
     pub fn begin_snapshot(&mut self, now: Instant) -> bool {
         if let Phase::Active(active) = &mut self.phase {
             self.saving = Saving::begin(self.me, active, &mut self.ledger, now);

@@ -1,4 +1,5 @@
-//! The protocol's side of a directory: what is to be written there, and what is known to be synced. `disk` does the I/O.
+//! The protocol's side of a directory: what is to be written there, and what is known to be synced. `disk` does the
+//! I/O.
 
 use std::time::Instant;
 

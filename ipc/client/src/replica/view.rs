@@ -109,8 +109,8 @@ impl View {
         let keeping = Keeping::of(reports);
         let roster = extensions.map(|extensions| {
             let history = history(&extensions, Some(base_version.history()).filter(|_| terms.is_guaranteed), epoch);
-            // A history yields to any copy with a later update until it has an update of its own (see `version`). That is
-            // right after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
+            // A history yields to any copy with a later update until it has an update of its own (see `version`). That
+            // is right after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
             let must_prevail = terms.is_guaranteed && keeping == Keeping::Directories && base_version.has_updates();
             let counts_as_update = must_prevail && history != base_version.history();
             Arc::new(Roster { history, epoch, members: participants.values().copied().collect(), counts_as_update })

@@ -52,7 +52,7 @@ pub fn check(files: &dyn Files, owner: Owner<'_>) -> io::Result<u64> {
     }
     if node != u64::from(owner.node) {
         return Err(io::Error::other(format!(
-            "it belongs to node {node}, and this is node {}: give each node a directory of its own, and do not copy one",
+            "it belongs to node {node}, and this is node {}: give each node a directory of its own",
             owner.node
         )));
     }

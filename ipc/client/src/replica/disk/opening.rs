@@ -170,7 +170,8 @@ impl VerifiedLog {
         let Some(last) = self.segments.last() else { return Ok(()) };
         let file = home.files.open(&last.name())?;
         if let Some(range) = &self.unconfirmed {
-            // A sync alone is not enough: after a failed sync, Linux keeps the bytes in its cache as if they were written.
+            // A sync alone is not enough: after a failed sync, Linux keeps the bytes in its cache as if they were
+            // written.
             file.write(range.start, &file.read_range(range.start, range.end)?)?;
         }
         file.truncate(last.size)?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::world::{Delivery, World};
-use super::{finish, seeds};
+use super::{finish, seed_range, seeds};
 use crate::replica::wire::Frame;
 use crate::{Error, Loss, Member, Stamp, Wait};
 
@@ -41,7 +41,7 @@ fn pump_edited(world: &mut World, edit: impl Fn(Member, Frame<'_>) -> Option<Fra
 #[test]
 fn after_any_change_of_the_nodes_an_update_survives_or_the_application_is_told() {
     let (mut updates, mut without_rivals) = (0, 0);
-    for seed in 1..=seeds() {
+    for seed in seed_range() {
         println!("seed {seed}");
         let mut world = World::new(seed, 2 + seed as usize % 4);
         (world.allows_loss, world.nodelists.hides_ids) = (true, seed % 3 == 0);
@@ -70,7 +70,7 @@ fn after_any_change_of_the_nodes_an_update_survives_or_the_application_is_told()
 
 #[test]
 fn changes_of_one_node_at_a_time_lose_nothing_and_report_nothing() {
-    for seed in 1..=seeds() / 3 {
+    for seed in seed_range().take(seeds() as usize / 3) {
         println!("seed {seed}");
         let mut world = World::new(seed, 2 + seed as usize % 4);
         for _ in 0..4 {

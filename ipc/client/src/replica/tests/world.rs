@@ -510,7 +510,10 @@ impl World {
         protocol.flush(now, send).expect("sending does not fail");
         protocol.expire(now);
         ended.extend(protocol.take_failed().into_iter().map(|(call, error)| (call.caller, Outcome::Failed(error))));
-        self.check_state(member);
+        // `Worker` tells its callers that the replica is ready only after it has applied the committed entries.
+        if !is_saving {
+            self.check_state(member);
+        }
         ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
         self.give_disk_work(member)
     }
