@@ -4,8 +4,8 @@
 # Only missing packages are installed. Without root or apt-get, it prints what to install,
 # and exits with 1 unless only single tests depend on those packages.
 #   --check      change nothing; exit with 1 when a package is missing
-#   --corosync   also Debian's corosync, for comparisons, and the programs that use it; only on
-#                request, because these packages start daemons (--original is a synonym)
+#   --corosync   also Debian's corosync, etcd and libraft, for comparisons, and the programs that use corosync;
+#                only on request, because these packages start daemons (--original is a synonym)
 #   --deb        only what make deb needs
 #   --rpm        only what make rpm and make test-rpm need
 #   --containers only what make test-packages, test-cts and test-vm need
@@ -141,6 +141,9 @@ if [ "$corosync" = yes ]; then
 	need dlm-controld 'control daemon of the kernel lock manager' test -x /usr/sbin/dlm_controld
 	need sbd 'storage-based fencing' test -x /usr/sbin/sbd
 	need booth 'ticket manager for multi-site clusters' test -x /usr/sbin/boothd
+	want etcd-server 'etcd, for the benchmark of replicated state' test -x /usr/bin/etcd
+	want libraft-dev 'libraft, for the same benchmark' test -e /usr/include/raft/uv.h
+	want libuv1-dev "libraft's event loop" test -e /usr/include/uv.h
 	want shellcheck 'the linter of the shell scripts' have shellcheck
 	want prometheus 'promtool, which checks the metrics and alert rules' test -x /usr/bin/promtool
 	want man-db 'lexgrog and groff, which check the manual pages' test -x /usr/bin/lexgrog
@@ -173,8 +176,9 @@ install_packages || { apt-get update -q </dev/null && install_packages; } || {
 	exit 1
 }
 # These packages start and enable their services when installed. The tests do not need those services, so stop them.
-for service in prometheus booth corosync-notifyd corosync-qdevice corosync-qnetd sbd pacemaker corosync; do
-	case "$missing " in *" $service "*) ;; *) continue ;; esac
+for package in etcd-server prometheus booth corosync-notifyd corosync-qdevice corosync-qnetd sbd pacemaker corosync; do
+	case "$missing " in *" $package "*) ;; *) continue ;; esac
+	service=${package%-server}
 	if [ -d /run/systemd/system ]; then systemctl disable --now "$service"
 	elif [ -x "/etc/init.d/$service" ]; then "/etc/init.d/$service" stop; fi >/dev/null 2>&1
 done
