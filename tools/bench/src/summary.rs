@@ -141,9 +141,8 @@ const RUST: &[Line] = &[
     ("Flood of 64 B, three nodes", "crate", "three nodes, 64 B"),
     ("Flood of 1400 B, three nodes", "crate", "three nodes, 1400 B"),
     ("A 100 MB snapshot reaches a new replica", "crate", "a snapshot of 100 MB reaches a new replica"),
-    ("Latency of one replicated update", "crate", "one update of 100 B, p50"),
     // Here "beside" means "compared with": the reference is the round trip of a safe message.
-    ("The same beside a safe message", "crate", "one update of 100 B beside a safe message, p50"),
+    ("Latency of one replicated update", "crate", "one update of 100 B beside a safe message, p50"),
     ("Pipelined replicated updates", "crate", "512 pipelined updates of 100 B"),
     ("The same from C", "crate", "512 pipelined updates of 100 B from C"),
 ];
