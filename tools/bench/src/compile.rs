@@ -34,13 +34,18 @@ pub const REPLICA: &str = "replicabench";
 
 /// Builds the optimized program of a package in this workspace.
 pub fn rust_program(package: &str) -> Result<PathBuf, String> {
+    rust_binary(package, package)
+}
+
+/// The same for a package that has several programs.
+pub fn rust_binary(package: &str, name: &str) -> Result<PathBuf, String> {
     let mut cargo = std::process::Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    let status =
-        cargo.args(["build", "-q", "--release", "-p", package]).current_dir(env!("CARGO_MANIFEST_DIR")).status();
+    cargo.args(["build", "-q", "--release", "-p", package, "--bin", name]);
+    let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status();
     if !status.map_err(|e| format!("cargo: {e}"))?.success() {
-        return Err(format!("cargo could not build {package}; see its errors above"));
+        return Err(format!("cargo could not build {name}; see its errors above"));
     }
-    Ok(std::env::current_exe().map_err(|e| e.to_string())?.with_file_name("../release").join(package))
+    Ok(std::env::current_exe().map_err(|e| e.to_string())?.with_file_name("../release").join(name))
 }
 
 /// Compiles `<sources>/<name>.c` into `<into>/<name>`. The names in `OLD_EVS` and `STATIC_EVS` have no source file of

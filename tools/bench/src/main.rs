@@ -12,6 +12,8 @@ mod client;
 mod cluster;
 mod compile;
 mod copy;
+mod directories;
+mod etcd;
 mod everyday;
 mod evs;
 mod experiments;
@@ -26,6 +28,7 @@ mod output;
 mod plan;
 mod plot;
 mod process;
+mod replica;
 mod report;
 mod resources;
 mod ring;
@@ -75,8 +78,8 @@ struct Cli {
     /// Run only these sections
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Section>,
-    /// In setups, everyday, evs, zc, copy, chat, crate, scale and failover, run only cases with this in their name;
-    /// repeatable
+    /// In setups, everyday, evs, zc, copy, chat, crate, replica, scale and failover, run only cases with this in their
+    /// name; repeatable
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["publish", "update"])]
     case: Vec<String>,
     /// In failover, let a healthy node flood links of 20 Mbit/s, so that the faulty one relays
@@ -87,6 +90,9 @@ struct Cli {
     /// Also measure this build in setups, everyday, evs and zc: the target/stage of another checkout
     #[arg(long, value_name = "DIR")]
     baseline: Option<PathBuf>,
+    /// In replica, put the data of the cases on disk below this directory [default: target in the source tree]
+    #[arg(long, value_name = "DIR", conflicts_with = "experiments")]
+    disk: Option<PathBuf>,
     /// A smoke test with few cases and very short runs: about 90 seconds
     #[arg(long, overrides_with = "full")]
     quick: bool,
@@ -357,6 +363,7 @@ fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &m
         bulk: cli.bulk,
         variation: cli.variation,
         cases: cli.case.clone(),
+        disk: cli.disk.clone().unwrap_or_else(|| root.join("target")),
         quiet: Duration::from_secs(cli.wait_quiet),
         ..Session::alone(ours, work, interrupt, screen::Screen::new(total))
     })

@@ -1,7 +1,8 @@
 //! Saves and loads benchmark reports, and generates the documentation's tables and plots from the published report.
 //!
 //! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is `machine`, `tables`,
-//! `experiments`, the name of a table in [`summary`], or else the key of a section, which inserts its plot.
+//! `experiments`, the name of a table in [`summary`], or else the key of a section, which inserts its plot. The key
+//! `replica` inserts the whole section, so that its method stands beside its figures.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -86,6 +87,7 @@ fn docs(root: &Path) -> Result<Files, String> {
     let published = || load(&root.join(PUBLISHED).join(JSON)).map(Report::for_readers);
     let (report, mut rest) = (published()?, published()?);
     rest.rows.retain(|row| !summary::is_documented(row));
+    rest.rows.retain(|row| row.section != Section::Replica.key());
     let answers_path = root.join(PUBLISHED).join(experiments::NAME);
     let answers = load(&answers_path.with_extension("json"))?;
     let mut files = Files::new();
@@ -123,6 +125,9 @@ fn block(name: &str, report: &Report) -> Result<String, String> {
         ("machine", _) => Ok(table::machine(report)),
         (experiments::NAME, _) => Ok(experiments::markdown(report)),
         ("tables", _) => Ok(table::markdown(report)),
+        (_, Some(Section::Replica)) if report.sections.contains_key(name) => {
+            Ok(table::section(report, Section::Replica))
+        }
         (_, Some(section)) => Ok(match plot::svg(report, section) {
             Some(_) => format!("![{}](../reference/performance/{name}.svg)", section.spec().title),
             None => "Not measured in this result set.".to_owned(),
@@ -141,6 +146,17 @@ mod tests {
         for (path, text) in docs(&root).expect("a published report") {
             assert!(read(&path) == Ok(text), "{} is out of date: run `make bench-docs`", path.display());
         }
+    }
+
+    #[test]
+    fn the_replica_block_has_the_method_beside_the_figures() {
+        let mut report = Report::default();
+        let mut row = crate::report::Row::new("replica", "one update on disk", "us", "");
+        row.ours.push(250.0);
+        let record = crate::report::Record { method: Some("On ext4".to_owned()), ..Default::default() };
+        report.merge("replica", record, Report { rows: vec![row], ..Report::default() });
+        let text = block("replica", &report).expect("a known block");
+        assert!(text.contains("| one update on disk | 250 µs |\n\nOn ext4;"), "{text}");
     }
 
     #[test]

@@ -4,10 +4,12 @@
 use std::path::Path;
 use std::time::Duration;
 
-use evensong_lab::lab::{address, Config, Lab};
+use evensong_lab::lab::Config;
 use evensong_lab::Running;
 
 use crate::compile::REPLICA;
+use crate::directories::{Directories, TMPFS};
+use crate::etcd::{self, Etcd};
 use crate::knet::ENCRYPTED;
 use crate::plan::{Extent, Goal};
 use crate::report::{Column, Report, Row};
@@ -27,7 +29,6 @@ pub const SPEC: Spec = Spec {
 };
 
 const CLIENT: &str = "evensong-clientbench";
-const ETCD: &str = "/usr/bin/etcd";
 const SIZES: [usize; 2] = [64, 1400];
 const SNAPSHOT_BYTES: usize = 100_000_000;
 /// The message size at which the ring's bulk throughput is measured, as the reference for a snapshot transfer.
@@ -115,37 +116,37 @@ fn snapshot(session: &Session, target: &Target, extent: Extent, report: &mut Rep
 }
 
 fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Report) -> Result<(), String> {
-    const FIELDS: [&str; 2] = ["p50_us", "per_second"];
-    let row = |(name, unit)| Row { reference_optional: true, ..Row::new(SPEC.key, name, unit, "etcd") };
-    let mut rows = [("one update of 100 B, p50", "us"), ("512 pipelined updates of 100 B", "msg/s")].map(row);
-    // This row repeats the latency of the first, and compares it with the round trip of a safe message instead of etcd.
-    let mut latency = [Row::new(SPEC.key, "one update of 100 B beside a safe message, p50", "us", "safe round trip")];
-    let has_etcd = Path::new(ETCD).exists();
+    let latency = Row::new(SPEC.key, "one update of 100 B beside a safe message, p50", "us", "safe round trip");
+    let rate = Row::new(SPEC.key, "512 pipelined updates of 100 B", "msg/s", "etcd");
+    let mut rows = [latency, Row { reference_optional: true, ..rate }];
+    let has_etcd = Path::new(etcd::PROGRAM).exists();
     if !has_etcd {
         report.notes.push("no comparison with etcd: install etcd-server".to_owned());
     }
     for _ in 0..extent.runs {
         session.sample(&mut rows, Column::Ours, report, || {
             let (_replicas, name) = start_replicas(session, target, 0)?;
-            run_client(target, &format!("update {name} {}", extent.seconds), &FIELDS)
+            run_client(target, &format!("update {name} {}", extent.seconds), &["p50_us", "per_second"])
         })?;
-        session.sample(&mut latency, Column::Reference, report, || {
+        session.sample(&mut rows[..1], Column::Reference, report, || {
             let line = format!("cpglat -m poll -a -s 100 -j {}", crate::target::duration(extent.seconds));
             let mut trips = target.run("libcpg", &line, extent.seconds)?.pop().unwrap_or_default();
             crate::latency::summarize(&mut trips)?;
-            Ok(vec![trips[FIELDS[0]].as_f64().ok_or("no round trip")?])
+            Ok(vec![trips["p50_us"].as_f64().ok_or("no round trip")?])
         })?;
         if has_etcd {
-            session.sample(&mut rows, Column::Reference, report, || {
-                let (_members, leader) = etcd(target.lab().ok_or("no lab")?, &session.new_group())?;
-                run_client(target, &format!("etcd {}:2379 {}", address(leader), extent.seconds), &FIELDS)
+            session.sample(&mut rows[1..], Column::Reference, report, || {
+                let lab = target.lab().ok_or("no lab")?;
+                let directories = Directories::create(lab, Path::new(TMPFS))?;
+                let etcd = Etcd::start(lab, &directories)?;
+                let arguments = format!("etcd {} {}", etcd::client_address(etcd.leader()?), extent.seconds);
+                run_client(target, &arguments, &["per_second"])
             })?;
         }
     }
-    let [mut latency] = latency;
-    latency.ours = rows[0].ours.clone();
+    let [latency, rate] = rows;
     session.add(latency, Goal::RatioAtMost { must: 4.0, aim: 2.0 }, report);
-    rows.into_iter().for_each(|row| session.add(row, Goal::None, report));
+    session.add(rate, Goal::None, report);
     Ok(())
 }
 
@@ -162,25 +163,4 @@ fn updates_from_c(session: &Session, target: &Target, extent: Extent, report: &m
     }
     rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.9, aim: 1.0 }, report));
     Ok(())
-}
-
-/// Starts an etcd member on each node, with its data in the node's tmpfs. Returns the members and the leader's node.
-fn etcd(lab: &Lab, name: &str) -> Result<(Vec<Running>, usize), String> {
-    let peer = |node: usize| format!("http://{}:2380", address(node));
-    let cluster = [1, 2, 3].map(|node| format!("n{node}={}", peer(node))).join(",");
-    let spawn = |node: usize| {
-        lab.node(node).shell("rm -rf /dev/shm/etcd");
-        let (peer, client) = (peer(node), format!("http://{}:2379", address(node)));
-        let line = format!(
-            "--name n{node} --data-dir /dev/shm/etcd --initial-cluster {cluster} --initial-cluster-token {name} \
-             --listen-peer-urls {peer} --initial-advertise-peer-urls {peer} \
-             --listen-client-urls {client} --advertise-client-urls {client}"
-        );
-        lab.node(node).program(ETCD).args(line.split(' ')).timeout(TIMEOUT).spawn()
-    };
-    let members = Vec::from([1, 2, 3].map(spawn));
-    let has_logged = |member: &Running, words: &str| member.stderr_text().contains(words);
-    lab.wait_until("etcd serves", || members.iter().all(|member| has_logged(member, "ready to serve client requests")));
-    let leader = members.iter().position(|member| has_logged(member, "became leader")).ok_or("etcd has no leader")?;
-    Ok((members, leader + 1))
 }

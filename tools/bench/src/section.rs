@@ -49,6 +49,8 @@ pub enum Section {
     Saf,
     /// the Rust crate beside libcpg, and replicated state beside etcd (part of --full and --publish only)
     Crate,
+    /// replicated state beside libraft and etcd, on disk and on tmpfs (part of --full and --publish only)
+    Replica,
     /// 3 to 16 nodes on links of 100 Mbit/s (part of --full and --publish only)
     Shaped,
     /// 4 to 128 daemons on encrypted knet (part of --full and --publish only)
@@ -79,6 +81,7 @@ impl Section {
             Section::Workers => &crate::workers::SPEC,
             Section::Saf => &crate::saf::SPEC,
             Section::Crate => &crate::rust::SPEC,
+            Section::Replica => &crate::replica::SPEC,
             Section::Shaped => &crate::shaped::SPEC,
             Section::Scale => &crate::scale::SPEC,
             Section::Failover => &crate::failover::SPEC,
@@ -91,7 +94,7 @@ impl Section {
         use Section::{Chat, Copy, Cpg, Evs, Failover, Knet, Lat, Libqb, Network, Resources, Scale, Setups, Zc};
         match self {
             Setups | Evs | Zc | Copy | Chat | Resources | Lat | Libqb | Network | Knet => true,
-            Section::Crate | Section::Shaped | Scale | Failover => level >= Level::Publish,
+            Section::Crate | Section::Replica | Section::Shaped | Scale | Failover => level >= Level::Publish,
             Section::Everyday => level != Level::Default,
             Cpg => level != Level::Publish,
             _ => matches!(level, Level::Quick | Level::Full),

@@ -38,6 +38,8 @@ pub struct Session {
     pub variation: Variation,
     /// The filter of `--case`.
     pub cases: Vec<String>,
+    /// The directory below which the `replica` section keeps its data on disk (`--disk`).
+    pub disk: PathBuf,
     /// The daemons that have run so far.
     pub daemons: RefCell<BTreeMap<String, Facts>>,
     /// The number of cpg group names generated so far.
@@ -63,6 +65,7 @@ impl Session {
             bulk: false,
             variation: Variation::default(),
             cases: Vec::new(),
+            disk: work.to_owned(),
             daemons: RefCell::default(),
             groups: Cell::default(),
             programs: work.join("programs"),

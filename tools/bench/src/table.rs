@@ -69,7 +69,7 @@ pub fn markdown(report: &Report) -> String {
 
 /// Formats a section: one table for each reference that its rows are compared with, followed by the section's method of
 /// measurement.
-fn section(report: &Report, section: Section) -> String {
+pub fn section(report: &Report, section: Section) -> String {
     let rows = || report.rows_of(section.key()).filter(|row| !row.plot_only);
     let mut text = String::new();
     for reference in distinct(rows().map(|row| &row.reference_name)) {
@@ -87,7 +87,7 @@ fn section(report: &Report, section: Section) -> String {
     text
 }
 
-fn runs(count: usize, seconds: f64) -> String {
+pub fn runs(count: usize, seconds: f64) -> String {
     match count {
         1 => format!("One run of {seconds} s"),
         _ => format!("Median of {count} alternating runs of {seconds} s"),

@@ -150,9 +150,14 @@ impl<'a> Target<'a> {
 
     /// Runs a program that measures for `seconds` on node 1. Prints its text lines and returns its JSON lines.
     pub fn run(&self, label: &str, line: &str, seconds: f64) -> Result<Vec<Value>, String> {
+        self.run_program(label, self.client(1, line), seconds).map_err(|why| format!("{line}: {why}"))
+    }
+
+    /// The same for a program that the caller has prepared, on any node.
+    pub fn run_program(&self, label: &str, program: Program, seconds: f64) -> Result<Vec<Value>, String> {
         let limit = Duration::from_secs_f64(seconds * 2.0 + GRACE_SECONDS);
         let show = |line: &str| self.session.screen.detail(&format!("{label:<8} {line}"));
-        client::run(self.client(1, line), limit, &self.session.interrupt, show).map_err(|why| format!("{line}: {why}"))
+        client::run(program, limit, &self.session.interrupt, show)
     }
 
     /// Messages per second at each size, from a program with the options of `bench.h`.
