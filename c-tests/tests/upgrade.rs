@@ -14,6 +14,7 @@ use c_tests::compile::{compile_as, Against};
 use c_tests::expected::{self, Kind};
 use c_tests::lab::{Config, Engine, Group, Lab};
 use c_tests::{stage, Program, Running, Setup};
+use evensong_client::{Daemon, Error, OnLoss, Replica, ReplicaOptions, State};
 use nix::sys::signal::Signal;
 
 use Build::{Current, Release};
@@ -398,6 +399,76 @@ fn replicas_that_use_the_client_crate_are_upgraded_and_downgraded_one_by_one() {
             assert!(counters[2].signal(Signal::SIGCONT));
             lab.wait_until("the stopped replica catches up", || ask(&mut counters[2], "") == format!("counter: {sum}"));
         }
+    }
+}
+
+/// The state of `examples/counter.rs`.
+struct Counter(i64);
+
+impl State for Counter {
+    type Output = i64;
+
+    fn apply(&mut self, update: &[u8]) -> i64 {
+        self.0 += i64::from_le_bytes(update.try_into().expect("a number"));
+        self.0
+    }
+
+    fn snapshot(&self) -> std::io::Result<Vec<u8>> {
+        Ok(self.0.to_le_bytes().to_vec())
+    }
+
+    fn restore(snapshot: Vec<u8>) -> std::io::Result<Counter> {
+        Ok(Counter(i64::from_le_bytes(snapshot.try_into().expect("a number"))))
+    }
+}
+
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn replicas_of_the_release_move_to_directories_one_by_one_once_their_daemons_are_upgraded() {
+    if !release_tree().join("ipc/client/examples/counter.rs").exists() {
+        return c_tests::note("this release has no replicas: the crate was added in 0.3.0");
+    }
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config());
+    (1..).zip([Release, Current, Current]).for_each(|(number, daemon)| start(&lab, number, daemon));
+    lab.wait_for_ring(&[1, 2, 3]);
+    let (root, timeout) = (tempfile::tempdir().expect("a directory"), Duration::from_secs(60));
+    let join = |node: usize| {
+        let options = ReplicaOptions::new(|_| OnLoss::Continue).directory(root.path().join(node.to_string()));
+        let daemon = Daemon::at(lab.node(node).path("/run/evensong"));
+        Replica::join_with(&daemon, "counter", Counter(0), options).expect("a replica")
+    };
+    assert_eq!(join(1).wait_until_ready(timeout), Err(Error::Incompatible));
+    lab.node(1).stop();
+    start(&lab, 1, Current);
+    lab.wait_for_ring(&[1, 2, 3]);
+
+    let program = example("counter", Release);
+    let mut old = Vec::from([1, 2, 3].map(|node| lab.node(node).client(&program).timeout(10 * timeout).spawn()));
+    assert!(old.iter_mut().all(|counter| counter.line().is_some()));
+    let (mut new, mut sum) = (Vec::new(), 0);
+    for node in [3, 2, 1] {
+        for counter in &mut old {
+            let mut ask = |line| {
+                counter.say(line);
+                counter.line().expect("an answer")
+            };
+            lab.wait_until("the sum", || ask("") == format!("counter: {sum}"));
+            sum += 1;
+            assert_eq!(ask("1"), format!("counter: {sum}"));
+        }
+        old.pop().expect("a replica").kill();
+        let replica = join(node);
+        assert_eq!(replica.wait_until_ready(timeout), Ok(()));
+        sum += 1;
+        assert_eq!((replica.update(&1_i64.to_le_bytes()), replica.status().is_durable), (Ok(sum), node == 1));
+        new.push(replica);
+    }
+    assert!(new.iter().all(|replica| replica.read(|counter| counter.0) == Ok(sum)));
+    drop(new);
+    for replica in &[1, 2, 3].map(join) {
+        assert_eq!(replica.wait_until_ready(timeout), Ok(()));
+        assert_eq!((replica.read(|counter| counter.0), replica.status().loss), (Ok(sum), None));
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod asynchronous;
 mod checkers;
+mod directories;
 mod election;
 mod faults;
 mod groups;

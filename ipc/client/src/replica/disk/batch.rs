@@ -103,7 +103,7 @@ impl<'a> StoredBatch<'a> {
         self.runs.iter().map(|run| run.after.index).min()
     }
 
-    /// Whether it writes the log anew from `index` or from an earlier index on.
+    /// Whether it replaces the log from `index`, or from an earlier index on.
     pub fn reaches_back_to(&self, index: u64) -> bool {
         self.lowest().is_some_and(|lowest| lowest <= index)
     }
