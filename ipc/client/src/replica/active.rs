@@ -274,6 +274,13 @@ impl Active {
         Ok(!self.must_promise)
     }
 
+    /// Notes that this replica is waiting for its own disk, so that it cannot tell whether its donor makes progress.
+    pub fn excuse_donor(&mut self, now: Instant) {
+        if let Holding::Nothing(reception) = &mut self.holding {
+            reception.restart_timeout(now);
+        }
+    }
+
     /// Asks for what this replica needs to get the base. Returns how long its donor has been silent.
     pub fn send_request(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<Duration> {
         let Holding::Nothing(reception) = &mut self.holding else { return Ok(Duration::ZERO) };

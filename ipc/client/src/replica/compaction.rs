@@ -68,7 +68,7 @@ impl Compaction {
     /// according to its `place` among `count` members. Their states are then not all busy at the same time.
     pub fn is_due(&self, place: usize, count: usize, now: Instant) -> bool {
         let is_pausing = self.failure.as_ref().is_some_and(|(retry_at, _)| now < *retry_at);
-        if self.attempt.is_some() || is_pausing {
+        if is_pausing {
             return false;
         }
         let stagger = self.threshold() / 2 / count as u64 * place as u64;
@@ -77,6 +77,11 @@ impl Compaction {
 
     pub fn begin(&mut self, file: u64, index: u64) {
         self.attempt = Some(Attempt { file, index, covers: self.logged });
+    }
+
+    /// Whether a snapshot is being written or synced.
+    pub fn is_running(&self) -> bool {
+        self.attempt.is_some()
     }
 
     pub fn on_failure(&mut self, reason: String, now: Instant) {

@@ -38,6 +38,8 @@ pub struct Journal {
     end: Position,
     /// Whether the log is that of the current view.
     is_following: bool,
+    /// Whether a view has begun since the last batch.
+    has_new_view: bool,
     /// What will be on disk when the batch in flight is synced, and the size of that batch's entries.
     in_flight: Option<(Reach, usize)>,
     synced: Reach,
@@ -54,6 +56,7 @@ impl Journal {
             runs: Vec::new(),
             end: Position::default(),
             is_following: false,
+            has_new_view: false,
             in_flight: None,
             synced: Reach::Nothing,
             standing,
@@ -62,8 +65,9 @@ impl Journal {
         }
     }
 
-    /// Begins a view. Its higher epoch changes the standing, so a further batch follows the one in flight.
+    /// Begins a view. Only a later batch than the one in flight counts for it.
     pub fn on_view(&mut self) {
+        self.has_new_view = true;
         self.is_following = false;
         self.synced = Reach::Nothing;
         if let Some((reach, _)) = &mut self.in_flight {
@@ -106,7 +110,7 @@ impl Journal {
         urgency: Urgency,
         now: Instant,
     ) -> Option<Vec<Run<Vec<u8>>>> {
-        let has_news = !self.runs.is_empty() || *standing != self.standing;
+        let has_news = self.has_new_view || !self.runs.is_empty() || *standing != self.standing;
         let is_idle = urgency == Urgency::Closing || now.duration_since(self.written_at) >= IDLE;
         let is_due = has_news || is_idle && applied != self.applied;
         // The log's thread writes batches in turn, so the last one need not wait here.
@@ -116,6 +120,7 @@ impl Journal {
         }
         let reach = if self.is_following { Reach::Log(self.end.index) } else { Reach::Promise };
         self.in_flight = Some((reach, self.queued_bytes()));
+        self.has_new_view = false;
         self.standing.clone_from(standing);
         self.applied = applied;
         self.written_at = now;

@@ -67,6 +67,11 @@ impl Ledger {
         self.storage.as_ref().is_none_or(|storage| storage.journal.has_promised())
     }
 
+    /// Whether a batch is on its way to the disk.
+    pub fn is_writing(&self) -> bool {
+        self.storage.as_ref().is_some_and(|storage| storage.journal.is_writing())
+    }
+
     /// Whether a log that starts at the applied state can be kept. On disk, it needs a snapshot to continue from.
     pub fn has_root(&self) -> bool {
         self.storage.as_ref().is_none_or(|storage| storage.compaction.root().is_some())

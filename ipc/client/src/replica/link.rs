@@ -165,8 +165,9 @@ impl<T> Link<T> {
     }
 
     /// Serves the group and the disk until the disk can take more of a snapshot.
-    fn serve_during_snapshot(&mut self) -> Result<()> {
+    fn serve_during_snapshot(&mut self, check_open: &dyn Fn() -> Result<()>) -> Result<()> {
         loop {
+            check_open()?;
             let now = Instant::now();
             let is_drained = self.receive(now)?;
             self.flush(now)?;
@@ -184,14 +185,16 @@ impl<T> Link<T> {
 /// other replicas' updates go on.
 pub struct SnapshotWriter<'a, T> {
     link: &'a mut Link<T>,
+    /// Fails once the application has closed the replica.
+    check_open: &'a dyn Fn() -> Result<()>,
     block: Vec<u8>,
     /// The error with which the replica must stop.
     failure: Option<Error>,
 }
 
 impl<'a, T> SnapshotWriter<'a, T> {
-    pub fn new(link: &'a mut Link<T>) -> SnapshotWriter<'a, T> {
-        SnapshotWriter { link, block: Vec::new(), failure: None }
+    pub fn new(link: &'a mut Link<T>, check_open: &'a dyn Fn() -> Result<()>) -> SnapshotWriter<'a, T> {
+        SnapshotWriter { link, check_open, block: Vec::new(), failure: None }
     }
 
     /// Ends the snapshot with the result of the state's method.
@@ -211,7 +214,7 @@ impl<'a, T> SnapshotWriter<'a, T> {
             if !self.link.protocol.extend_snapshot(block) {
                 return Err(io::Error::other("the snapshot is no longer needed"));
             }
-            self.failure = self.link.serve_during_snapshot().err();
+            self.failure = self.link.serve_during_snapshot(self.check_open).err();
         }
         match &self.failure {
             Some(error) => Err(io::Error::other(error.clone())),

@@ -152,8 +152,11 @@ use crate::{Daemon, Error, Result};
 /// - A replica that returns gets only the updates that it has missed, if another member's log still has them. A log
 ///   keeps as many bytes as the snapshot has, but at least 8 MiB and at most 128 MiB. Otherwise it gets a snapshot.
 /// - A replica writes a snapshot when its log has outgrown the previous one and 8 MiB. Allow for five times the size of
-///   the state on the disk, plus 32 MiB. The other replicas' updates go on meanwhile. The replica's own calls wait
-///   until the state has [written the snapshot](State::write_snapshot), but not for its sync.
+///   the state on the disk, plus 32 MiB. The replica's own calls wait until the state has written the snapshot, but not
+///   for its sync. The other replicas' updates go on if they have a majority without this one, or if the state
+///   [writes its snapshot in parts](State::write_snapshot).
+/// - An update waits for the disks of a majority only. A replica whose disk falls far behind slows the senders down,
+///   and is disconnected if its disk then takes longer than `evensong.replica_timeout_ms` for 16 MiB.
 /// - The first start needs a replica on every node, because empty directories look the same as lost ones.
 ///
 /// | the directory | what happens |

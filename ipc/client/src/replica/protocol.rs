@@ -43,7 +43,9 @@ use super::{Loss, OnLoss, ReplicaId, ReplicaOptions, StateMachine, Wait};
 use crate::{Error, Member, Result};
 
 /// A replica receives nothing while this many bytes wait for its disk. The daemon's flow control then takes over.
-const BACKLOG_MAX: usize = 64 << 20;
+/// It also bounds a batch. A slow disk must sync one within the second for which the daemon waits for a replica to
+/// read.
+const BACKLOG_MAX: usize = 16 << 20;
 /// No entries are sent while this many bytes are uncommitted. Together with `IN_FLIGHT_MAX`, that bounds every member's
 /// log.
 const UNCOMMITTED_MAX: usize = 64 << 20;
@@ -185,10 +187,10 @@ impl<T> Protocol<T> {
         self.queue.push(update, deadline, caller);
     }
 
-    /// Lets the next view form without the absent nodes for which the group waits.
-    pub fn stop_waiting(&mut self) {
-        if let Phase::Blocked(Wait::AbsentNodes(nodes)) = &self.phase {
-            self.waived = Some(nodes.iter().copied().collect());
+    /// Lets the next view form without these absent nodes, unless the group has stopped waiting by itself.
+    pub fn stop_waiting(&mut self, absent: &[u32]) {
+        if !matches!(self.phase, Phase::Active(_)) {
+            self.waived = Some(absent.iter().copied().collect());
             self.restart_is_due = true;
         }
     }
@@ -282,7 +284,14 @@ impl<T> Protocol<T> {
         if forming.reports().len() == self.cluster.members.len() {
             match View::form(forming.reports(), &self.cluster) {
                 Ok(view) => self.enter(view, now)?,
-                Err(wait) => self.phase = Phase::Blocked(wait),
+                Err(wait) => {
+                    // A waiver that has had no effect must not end a later wait.
+                    let own = forming.reports().get(&self.me).and_then(Report::features);
+                    if own.is_some_and(|features| features.waived.is_some()) {
+                        self.waived = None;
+                    }
+                    self.phase = Phase::Blocked(wait);
+                }
             }
         }
         Ok(())
@@ -514,11 +523,15 @@ impl<T> Protocol<T> {
         }
         match &self.phase {
             Phase::Blocked(wait) => wait.clone(),
+            Phase::Outside if self.ledger.is_writing() => Wait::Directory,
             Phase::Outside => Wait::Daemon,
             Phase::Deferred(_) => Wait::State,
             Phase::Active(active) => active.obstacle(&self.ledger).unwrap_or(Wait::Daemon),
             Phase::Forming(forming) => {
                 let silent = self.cluster.silent(forming.reports());
+                if silent.contains(&self.me) && self.ledger.is_writing() {
+                    return Wait::Directory;
+                }
                 // If this replica's own report has not come back, the others cannot be blamed.
                 if silent.is_empty() || silent.contains(&self.me) {
                     return Wait::Daemon;
@@ -553,7 +566,10 @@ impl<T> Protocol<T> {
 
     fn send_for_next_view(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
         // The number of nodes is not known before the first ring event.
-        let can_report = !self.report_in_flight && self.cluster.nodes > 0 && !self.cluster.is_transitional;
+        let knows_ring = self.cluster.nodes > 0 && !self.cluster.is_transitional;
+        // A replica whose disk hangs must stay silent, so that the others go on without it. It could otherwise become a
+        // donor that never serves.
+        let can_report = knows_ring && !self.report_in_flight && !self.ledger.is_writing();
         match &mut self.phase {
             Phase::Forming(forming) if forming.reports().contains_key(&self.me) => {
                 let must_close = forming.must_close(&self.cluster, now);
@@ -582,7 +598,11 @@ impl<T> Protocol<T> {
     }
 
     fn send_in_view(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
+        let can_receive = self.can_receive();
         let Phase::Active(active) = &mut self.phase else { return Ok(()) };
+        if !can_receive {
+            active.excuse_donor(now);
+        }
         if !active.send_promise(&self.ledger, offer)? {
             return Ok(());
         }
@@ -591,7 +611,7 @@ impl<T> Protocol<T> {
             if silence >= self.donor_timeout && offer(Frame::Restart)? {
                 self.donor_timeout = self.donor_timeout.saturating_mul(2);
             }
-            return Ok(());
+            return active.send_donation(&mut self.ledger, offer);
         }
         active.send_ack(&self.ledger, offer)?;
 

@@ -154,6 +154,10 @@ impl Reception {
         }
     }
 
+    pub fn restart_timeout(&mut self, now: Instant) {
+        self.progressed = now;
+    }
+
     /// Notes that a member is at work on a transfer, be it for another recipient.
     pub fn on_progress(&mut self, sender: Member, now: Instant) {
         if sender == self.donor {

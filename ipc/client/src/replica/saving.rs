@@ -26,6 +26,10 @@ impl Saving {
     pub fn begin(me: Member, active: &mut Active, ledger: &mut Ledger, now: Instant) -> Option<Saving> {
         let applied = ledger.log().start().position.index;
         let storage = ledger.storage.as_mut()?;
+        // Any other snapshot would wait for that one's sync, and keep the state locked meanwhile.
+        if storage.compaction.is_running() {
+            return None;
+        }
         if active.must_donate_snapshot() {
             let file = active.donation.begin_file(&mut storage.jobs);
             return Some(Saving { file, purpose: Purpose::Donation, size: 0 });

@@ -63,8 +63,8 @@ pub struct Inbox<O> {
     requests: Vec<Request<O>>,
     /// The latest request for the lease. It takes effect before `requests`.
     lease: Option<LeaseRequest>,
-    /// Whether the application has asked to stop waiting for absent nodes.
-    stops_waiting: bool,
+    /// The absent nodes for which the application has just stopped waiting.
+    waived: Option<Vec<u32>>,
     /// The calls without a result.
     pending: Load,
     /// The last time that a call ended, or that the replica's thread had no call in progress.
@@ -193,7 +193,7 @@ impl<S: StateMachine> Shared<S> {
         let inbox = Inbox {
             requests: Vec::new(),
             lease: None,
-            stops_waiting: false,
+            waived: None,
             pending: Load::default(),
             progressed: Instant::now(),
             readiness: Err(Error::Unavailable(obstacle)),
@@ -268,17 +268,24 @@ impl<S: StateMachine> Shared<S> {
         self.inbox.lock().lease = Some(request);
     }
 
-    pub fn stop_waiting(&self) -> Result<()> {
-        let mut inbox = self.inbox.lock();
+    /// Fails once the replica is closed.
+    pub fn check_open(&self) -> Result<()> {
+        let inbox = self.inbox.lock();
         if inbox.is_closed {
             return inbox.readiness.clone();
         }
-        if !matches!(inbox.status.waiting, Some(Wait::AbsentNodes(_))) {
+        Ok(())
+    }
+
+    pub fn stop_waiting(&self) -> Result<()> {
+        self.check_open()?;
+        let mut inbox = self.inbox.lock();
+        let Some(Wait::AbsentNodes(absent)) = &inbox.status.waiting else {
             return Err(Error::Invalid(
                 "the replica does not wait for absent nodes: its status says what it waits for",
             ));
-        }
-        inbox.stops_waiting = true;
+        };
+        inbox.waived = Some(absent.clone());
         drop(inbox);
         self.wake();
         Ok(())
@@ -363,8 +370,8 @@ impl<S: StateMachine> Shared<S> {
         if let Some(request) = inbox.lease.take() {
             protocol.request_lease(request, now);
         }
-        if std::mem::take(&mut inbox.stops_waiting) {
-            protocol.stop_waiting();
+        if let Some(absent) = inbox.waived.take() {
+            protocol.stop_waiting(&absent);
         }
         for Request { update, deadline, caller } in inbox.requests.drain(..) {
             protocol.submit(update, deadline, caller, now);

@@ -99,15 +99,15 @@ impl<S: StateMachine> Worker<S> {
         // crate.
         let served = catch_unwind(AssertUnwindSafe(|| self.serve(files)));
         let error = served.unwrap_or(Error::Stopped("its thread has panicked"));
-        // Leave the group and the directory before reporting the error, because a caller that sees it may join again at
-        // once.
+        // Leave the group before reporting the error, because a caller that sees it may join again at once.
         self.link.group.sender.shut_down();
-        self.link.close_directory();
         self.shared.close(error.clone());
         // This takes the last requests, and returns the first error with which the replica was closed.
         let error = self.exchange().err().unwrap_or(error);
         self.link.protocol.stop(&error);
         self.report_failures();
+        // This comes last, because the disk may hang. A new replica waits a moment for the directory's lock.
+        self.link.close_directory();
     }
 
     fn serve(&mut self, files: Option<Contents>) -> Error {
@@ -125,6 +125,7 @@ impl<S: StateMachine> Worker<S> {
     fn load_and_join(&mut self, files: Contents) -> Result<()> {
         let recovered = files.replay(&mut self.shared.current.lock())?;
         self.link.protocol.recover(recovered, Instant::now());
+        self.shared.check_open()?;
         self.link.group.request_join(JOIN_EXPENDABLE | JOIN_TRANSITIONAL)
     }
 
@@ -171,7 +172,8 @@ impl<S: StateMachine> Worker<S> {
     }
 
     fn write_snapshot(&mut self) -> Result<()> {
-        let mut writer = SnapshotWriter::new(&mut self.link);
+        let check_open = || self.shared.check_open();
+        let mut writer = SnapshotWriter::new(&mut self.link, &check_open);
         let result = self.shared.current.lock_after_tasks().call(|current| current.state.save_to(&mut writer))?;
         // This may call the loss handler, so the state is no longer locked.
         writer.finish(result)

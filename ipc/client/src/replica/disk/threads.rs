@@ -3,6 +3,8 @@
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{mpsc, Arc};
 use std::thread::JoinHandle;
 
@@ -29,7 +31,7 @@ impl DiskThreads {
         let refused = |error: io::Error| Error::Refused(format!("cannot start a thread: {error}"));
         let wakeup = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
         let wakeup = Arc::new(wakeup.map_err(|error| Error::Refused(format!("cannot create an eventfd: {error}")))?);
-        let mut threads = Joiner(Vec::new());
+        let mut threads = Joiner::default();
         let (sender, results) = mpsc::channel();
         let (batches, batch_queue) = mpsc::channel::<Batch>();
         let (jobs, job_queue) = mpsc::channel::<Job>();
@@ -43,12 +45,19 @@ impl DiskThreads {
                 let _ = writer.sync_mark();
             }
         };
-        threads.0.push(spawn("replica-log", Box::new(append)).map_err(refused)?);
+        threads.handles.push(spawn("replica-log", Box::new(append)).map_err(refused)?);
+        let is_stopped = Arc::clone(&threads.is_stopped);
         let work = move || {
             let mut runner = JobRunner::new(home);
-            let _ = reporter.serve(job_queue, |job| runner.perform(job));
+            let _ = reporter.serve(job_queue, |job| {
+                // The next start removes the files that the remaining jobs would have finished or removed.
+                if is_stopped.load(Ordering::Relaxed) {
+                    return Err(io::ErrorKind::Interrupted.into());
+                }
+                runner.perform(job)
+            });
         };
-        threads.0.push(spawn("replica-files", Box::new(work)).map_err(refused)?);
+        threads.handles.push(spawn("replica-files", Box::new(work)).map_err(refused)?);
         Ok(DiskThreads { batches, jobs, results, wakeup, _threads: threads })
     }
 
@@ -103,7 +112,9 @@ impl Reporter {
         mut perform: impl FnMut(R) -> io::Result<Done>,
     ) -> std::result::Result<(), Failed> {
         for request in queue {
-            let result = perform(request);
+            // The panic hook has printed the message of a panic.
+            let result = catch_unwind(AssertUnwindSafe(|| perform(request)));
+            let result = result.unwrap_or_else(|_| Err(io::Error::other("a thread for its disk has panicked")));
             let has_failed = result.is_err();
             // The receiver is gone if the replica has stopped. If the wake-up fails, the replica wakes within a tick.
             let _ = self.sender.send(result);
@@ -117,11 +128,16 @@ impl Reporter {
 }
 
 /// Waits for threads when it is dropped.
-struct Joiner(Vec<JoinHandle<()>>);
+#[derive(Default)]
+struct Joiner {
+    handles: Vec<JoinHandle<()>>,
+    is_stopped: Arc<AtomicBool>,
+}
 
 impl Drop for Joiner {
     fn drop(&mut self) {
-        for thread in self.0.drain(..) {
+        self.is_stopped.store(true, Ordering::Relaxed);
+        for thread in self.handles.drain(..) {
             // The panic hook has printed the message of a panic.
             let _ = thread.join();
         }

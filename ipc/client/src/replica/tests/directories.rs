@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::catch_unwind;
+use std::time::Duration;
 
 use super::disk::Omitted;
 use super::history::SNAPSHOTS;
@@ -170,6 +171,23 @@ fn an_update_waits_for_the_disks_of_a_majority_and_for_no_other() {
     world.hosts.slow = [0].into();
     world.pump();
     assert_eq!(world.succeeded.len(), 1);
+}
+
+#[test]
+fn a_replica_whose_disk_hangs_is_left_out_even_if_its_log_is_the_longest() {
+    let mut world = durable(1, 3);
+    world.hosts.slow = [0, 1, 2].into();
+    world.submit(world.on(0), vec![1, 0, 0, 0], 1, None);
+    world.pump();
+    world.cut_power(&[1, 2]);
+    world.hosts.slow = [0].into();
+    start_all(&mut world);
+    for _ in 0..2 {
+        world.now += Duration::from_secs(1);
+        world.pump();
+    }
+    assert_eq!(world.readiness(), [Err(Error::Unavailable(Wait::Directory)), Ok(()), Ok(())]);
+    finish(&mut world);
 }
 
 #[test]

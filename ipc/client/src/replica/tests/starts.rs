@@ -76,7 +76,7 @@ fn one_program_ends_the_wait_for_an_absent_node_once() {
         world.restart(1);
         world.settle();
         assert_eq!(world.readiness(), vec![Err(Error::Unavailable(Wait::AbsentNodes(vec![2]))); 2]);
-        world.process(world.on(0)).protocol.stop_waiting();
+        world.process(world.on(0)).protocol.stop_waiting(&[2]);
         assert_eq!(finish(&mut world).len(), 4 * round);
         assert!(matches!(world.losses.last(), Some((_, Loss::Restarts { absent: 1, .. }))));
         world.start(2);
