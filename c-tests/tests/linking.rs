@@ -173,7 +173,7 @@ fn replicas_and_elections_work_with_32_bits() {
     });
     let daemon = c_tests::Daemon::start();
     daemon.client(&layouts).env("LD_LIBRARY_PATH", &libdir).run().expect_success();
-    for scene in ["results", "structures", "failed_apply", "saved", "elections"] {
+    for scene in ["results", "structures", "first_release", "failed_apply", "saved", "elections"] {
         daemon.client(&calls).arg(scene).env("LD_LIBRARY_PATH", &libdir).run().expect_success();
     }
 }

@@ -39,17 +39,44 @@
 
 /**
  * After half of the nodes or more have lost their state, wait for a replica on every node. Only then is the group
- * certain to find the newest copy. The whole group waits if one replica does. This is the default with a saved
- * version. A program that saves its state should also set it when it has no copy, because a majority without copies
- * would otherwise start empty, and a later replica would have to discard the only one.
+ * certain to find the newest copy. The whole group waits if one replica does. This is the default with a directory
+ * or a saved version. A program that saves its state itself should also set it when it has no copy, because a majority
+ * without copies would otherwise start empty, and a later replica would have to discard the only one.
  */
 #define EVENSONG_REPLICA_START_WITH_ALL 1
 
 /**
- * In that case, wait only for a majority, as is necessary if a node is gone for good. This is the default without a
- * saved version.
+ * In that case, wait only for a majority. This is the default without a directory or a saved version.
+ * `evensong_replica_stop_waiting` has the same effect on a group that already waits.
  */
 #define EVENSONG_REPLICA_START_WITH_MAJORITY 2
+
+/**
+ * If the group starts for the first time, it starts from this replica's initial state, and not from that of another
+ * member. Set it on the one node that has existing data. Give the other nodes a directory or
+ * `EVENSONG_REPLICA_START_WITH_ALL`, so that they do not start without it. It has no effect once the group has updates.
+ */
+#define EVENSONG_REPLICA_INITIAL_STATE_COUNTS 4
+
+/**
+ * The replica has no directory.
+ */
+#define EVENSONG_DIRECTORY_NONE 0
+
+/**
+ * The directory had the replica's state. A torn end of the log, as a power failure leaves it, was cut off.
+ */
+#define EVENSONG_DIRECTORY_INTACT 1
+
+/**
+ * The directory was missing or empty. That is expected only at this node's first start with a directory.
+ */
+#define EVENSONG_DIRECTORY_EMPTY 2
+
+/**
+ * The directory was damaged. The replica has kept its files in a subdirectory, and gets the state from the others.
+ */
+#define EVENSONG_DIRECTORY_DAMAGED 3
 
 /**
  * No replica has any update, so the group starts from the initial state of one member. That is expected only at the
@@ -94,7 +121,8 @@
 #define EVENSONG_WAIT_MORE_REPLICAS 2
 
 /**
- * An absent node may have newer updates. Bring it back, and do not restart the running replicas.
+ * An absent node may have newer updates. Bring it back, and do not restart the running replicas. If it is gone for
+ * good, call `evensong_replica_stop_waiting`.
  */
 #define EVENSONG_WAIT_ABSENT_NODES 3
 
@@ -117,6 +145,21 @@
  * A callback of this program has not returned for a second.
  */
 #define EVENSONG_WAIT_CALLBACK 7
+
+/**
+ * Several replicas have `EVENSONG_REPLICA_INITIAL_STATE_COUNTS`. Restart all but one of them without it.
+ */
+#define EVENSONG_WAIT_INITIAL_STATES 8
+
+/**
+ * Another replica has yet to send the updates that this one has missed.
+ */
+#define EVENSONG_WAIT_UPDATES 9
+
+/**
+ * The replica is loading or writing the files of its directory.
+ */
+#define EVENSONG_WAIT_DIRECTORY 10
 
 /**
  * As `evensong_election_campaign`.
@@ -212,8 +255,8 @@ typedef int (*evensong_apply_fn_t)(void *context,
                                    struct evensong_buffer_t *result);
 
 /**
- * Appends the whole state to `snapshot`, for a replica that lacks it. It runs on the library's thread, with the state
- * locked. It returns 0, or any other value to have the transfer repeated later.
+ * Appends the whole state to `snapshot`, for a replica that lacks it or for the directory. It runs on the library's
+ * thread, with the state locked. It returns 0, or any other value to have the snapshot repeated later.
  */
 typedef int (*evensong_snapshot_fn_t)(void *context, struct evensong_buffer_t *snapshot);
 
@@ -221,6 +264,9 @@ typedef int (*evensong_snapshot_fn_t)(void *context, struct evensong_buffer_t *s
  * Replaces the state by the snapshot of `len` bytes at `data`, which have no particular alignment. It runs on the
  * library's thread, with the state locked. It returns 0. Or it leaves the state unchanged and returns any other value,
  * and the transfer is repeated later.
+ *
+ * With a directory, `data` is a read-only mapping of the snapshot's file. The callback then also runs at the start,
+ * where a failure stops the replica.
  */
 typedef int (*evensong_restore_fn_t)(void *context, const void *data, size_t len);
 
@@ -312,7 +358,7 @@ typedef struct evensong_replica_options_t {
   /**
    * NULL, or the version from `evensong_replica_save`, if the program has loaded the state that it saved with that
    * version, under the same name. The two must match exactly, because replicas with equal versions exchange no
-   * snapshot.
+   * snapshot. It is ignored if the directory has a state.
    */
   const char *saved_version;
   /**
@@ -320,9 +366,15 @@ typedef struct evensong_replica_options_t {
    */
   uint32_t timeout_ms;
   /**
-   * 0, or one of `EVENSONG_REPLICA_START_*`.
+   * 0 or one of `EVENSONG_REPLICA_START_*`, to which `EVENSONG_REPLICA_INITIAL_STATE_COUNTS` may be added.
    */
   uint32_t flags;
+  /**
+   * NULL to keep the state only in memory, or the path of a directory in which the library keeps it through restarts
+   * and power failures. It is created if it is missing. Each replica needs its own, on a local disk. The program
+   * always starts with its initial state, and the library restores the rest through the callbacks.
+   */
+  const char *directory;
 } evensong_replica_options_t;
 
 /**
@@ -386,6 +438,19 @@ typedef struct evensong_replica_status_t {
    * Why it has stopped, which step keeps failing, or what it waits for. It is empty if all is well.
    */
   char text[EVENSONG_REPLICA_TEXT_SIZE];
+  /**
+   * One of `EVENSONG_DIRECTORY_*`: what the replica has found in its directory at its start. A later release may
+   * add other values.
+   */
+  uint32_t directory;
+  /**
+   * 1 if all `members` have a directory, so that successful updates survive a power failure, and otherwise 0.
+   */
+  uint32_t is_durable;
+  /**
+   * What was damaged in the directory, and where the files are kept. It is empty if nothing was damaged.
+   */
+  char damage[EVENSONG_REPLICA_TEXT_SIZE];
 } evensong_replica_status_t;
 
 /**
@@ -418,6 +483,11 @@ typedef struct evensong_election_options_t {
    * 2,000. Use the same lease for every candidate.
    */
   uint32_t lease_ms;
+  /**
+   * NULL, or the path of a directory, as for a replica. With it, fencing tokens keep growing through a restart of all
+   * candidates, whatever the clocks say. The first start then needs a candidate on every node.
+   */
+  const char *directory;
 } evensong_election_options_t;
 
 /**
@@ -463,12 +533,15 @@ extern "C" {
  * Prepare the initial or the saved state first, because callbacks can run before this call has returned.
  *
  * The call waits for the local daemon, but not for the other replicas: `evensong_replica_wait_ready` does that.
+ * With a directory, it also reads and verifies all files, and the library's thread then loads the state from them.
  * `evensong_replica_finalize` ends the replica.
  *
  * # Errors
  *
- * - `CS_ERR_INVALID_PARAM`: The `size` of the options is wrong, a required callback is NULL, or the saved version is
- *   damaged.
+ * - `CS_ERR_INVALID_PARAM`: The `size` of the options is wrong, a required callback is NULL, the saved version is
+ *   damaged, or the directory's path is empty.
+ * - `CS_ERR_ACCESS`: The directory is in use, belongs to another name or node, has a newer format, or is not
+ *   accessible. Or the user may not connect to the daemon.
  * - `CS_ERR_NOT_SUPPORTED`: The options set a field of a later release.
  * - `CS_ERR_BAD_FLAGS`: The flags are unknown or conflict.
  * - `CS_ERR_NAME_TOO_LONG`: The name has more than 120 bytes.
@@ -507,11 +580,25 @@ cs_error_t evensong_replica_wait_ready(evensong_replica_handle_t handle,
                                        int timeout_ms);
 
 /**
+ * Ends the group's wait for absent nodes, and accepts that their updates are lost.
+ *
+ * Call it on any one replica or candidate whose status is `EVENSONG_WAIT_ABSENT_NODES`, and only if those nodes are gone
+ * for good or have lost their state. The whole group then continues from the newest copy that it has, after the loss
+ * callbacks have agreed. The call does not wait for that: `evensong_replica_wait_ready` does.
+ *
+ * # Errors
+ *
+ * - `CS_ERR_NOT_EXIST`: The replica does not wait for absent nodes.
+ */
+cs_error_t evensong_replica_stop_waiting(evensong_replica_handle_t handle);
+
+/**
  * Applies an update on all replicas, and waits for its result.
  *
  * The update is a copy of the `len` bytes at `data`. The call succeeds once replicas on more than half of the nodes
- * hold it, and this replica has applied it. It waits during a change of the membership, up to the timeout of the
- * options. `evensong_replica_submit` is the form that does not wait.
+ * hold it, and this replica has applied it. If all replicas have a directory, they hold it on disk. The call waits
+ * during a change of the membership, up to the timeout of the options. `evensong_replica_submit` is the form that does
+ * not wait.
  *
  * The result is what the apply callback has appended on this replica. The call copies up to `result_size` bytes of it
  * to `result`, and stores its full length in `result_len`. So a result was cut off if that length exceeds
@@ -607,9 +694,10 @@ cs_error_t evensong_replica_read_local(evensong_replica_handle_t handle,
 /**
  * Lets the program save the state with its version.
  *
- * Works like `evensong_replica_read_local`, and also passes the version to `save`. The library itself writes nothing
- * to disk. Store the state and the version so that a crash cannot separate them, for example in one file that is
- * renamed. Updates wait while `save` runs, so copy a large state there, and write it afterwards.
+ * Works like `evensong_replica_read_local`, and also passes the version to `save`. A program with a directory needs
+ * this only for backups. Store the state and the version so that a crash cannot separate them, for example in one file
+ * that is renamed. Updates wait while `save` runs, so copy a large state there, and write it afterwards. The copy lacks
+ * all later updates, so only a directory protects those from a power failure.
  *
  * To start from the copy, load the state, and pass the version to `evensong_replica_initialize` as `saved_version`. If
  * the group has gone on meanwhile, the replica gets a snapshot. If half of the replicas or more start from copies, the
@@ -683,9 +771,13 @@ const char *evensong_replica_last_error(void);
  * Copies the `len` bytes at `data` to the end of `buffer`, which is valid only during the callback that has got it. If
  * this call fails, that callback counts as failed, whatever it returns.
  *
+ * With a directory, a snapshot goes to its file while it is appended, so it needs no second copy in memory. The call can
+ * then wait for the disk, and only the callback's own thread may make it.
+ *
  * # Errors
  *
  * - `CS_ERR_NO_MEMORY`: The buffer cannot grow.
+ * - `CS_ERR_NO_SPACE`: The snapshot's file cannot be written.
  */
 cs_error_t evensong_buffer_append(struct evensong_buffer_t *buffer,
                                   const void *data,
@@ -709,8 +801,8 @@ int evensong_stamp_compare(struct evensong_stamp_t first, struct evensong_stamp_
  * The call neither waits for the other candidates nor stands for election: `evensong_election_campaign` does that.
  *
  * A candidate is a replica whose state the library supplies. So its handle also works with
- * `evensong_replica_wait_ready`, `evensong_replica_status_get`, `evensong_replica_fd_get`, `evensong_replica_dispatch`
- * and `evensong_replica_finalize`.
+ * `evensong_replica_wait_ready`, `evensong_replica_stop_waiting`, `evensong_replica_status_get`,
+ * `evensong_replica_fd_get`, `evensong_replica_dispatch` and `evensong_replica_finalize`.
  *
  * # Errors
  *

@@ -10,6 +10,7 @@
 #include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 
 #include "check.h"
@@ -76,6 +77,7 @@ static void reenter(void *context, void *argument)
 	FAILS(evensong_election_campaign(election, &leader), CS_ERR_BAD_OPERATION, "deadlock");
 	FAILS(evensong_election_resign(election), CS_ERR_BAD_OPERATION, "deadlock");
 	OK(evensong_replica_status_get(handle, &status));
+	FAILS(evensong_replica_stop_waiting(handle), CS_ERR_NOT_EXIST, "absent");
 	OK(evensong_replica_fd_get(handle, &number));
 	OK(evensong_replica_submit(handle, "inner", 5, on_done, "inner"));
 }
@@ -285,6 +287,8 @@ static void structures(void)
 	REFUSED(loss, NULL, CS_ERR_INVALID_PARAM, "options->loss");
 	REFUSED(saved_version, "v1.2.3", CS_ERR_INVALID_PARAM, "damaged");
 	REFUSED(flags, EVENSONG_REPLICA_START_WITH_ALL | EVENSONG_REPLICA_START_WITH_MAJORITY, CS_ERR_BAD_FLAGS, "0x3");
+	REFUSED(flags, 8, CS_ERR_BAD_FLAGS, "0x8");
+	REFUSED(directory, "", CS_ERR_INVALID_PARAM, "options->directory is empty");
 	rules.lease_ms = 1999;
 	FAILS(evensong_election_initialize(&election, "a", &rules), CS_ERR_INVALID_PARAM, "at least 2 s");
 
@@ -297,6 +301,38 @@ static void structures(void)
 	OK(evensong_replica_finalize(handle));
 }
 
+/* Returns a copy of the first `size` bytes of a structure, with that size. Any access past its end crashes. */
+static void *shortened(const void *structure, size_t size)
+{
+	size_t page = (size_t)sysconf(_SC_PAGESIZE), len = (size / page + 1) * page;
+	char *pages = mmap(NULL, len + page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	CHECK(pages != MAP_FAILED && !mprotect(pages + len, page, PROT_NONE));
+	char *copy = memcpy(pages + len - size, structure, size);
+	return memcpy(copy, &size, sizeof(size));
+}
+
+/* The structures of release 0.6.0 end before their field `directory`. strict.c checks that these offsets stay. */
+static void first_release(void)
+{
+	static const evensong_replica_status_t blank;
+	const size_t status_size = offsetof(evensong_replica_status_t, directory);
+	evensong_replica_status_t *status = shortened(&blank, status_size);
+	evensong_leader_t leader;
+
+	OK(evensong_replica_initialize(&handle, "calls",
+				       shortened(&options, offsetof(evensong_replica_options_t, directory))));
+	OK(evensong_election_initialize(&election, "vote",
+					shortened(&rules, offsetof(evensong_election_options_t, directory))));
+	OK(evensong_replica_wait_ready(handle, -1));
+	OK(evensong_replica_wait_ready(election, -1));
+	OK(update("x"));
+	OK(evensong_election_campaign(election, &leader));
+	OK(evensong_replica_status_get(handle, status));
+	CHECK(status->size == status_size && status->error == CS_OK && status->member_count == 1 && leader.is_me);
+	finish();
+}
+
 /* Every function that takes a handle returns this error. */
 static void refuses_everything(evensong_replica_handle_t which, cs_error_t code, const char *words)
 {
@@ -305,6 +341,7 @@ static void refuses_everything(evensong_replica_handle_t which, cs_error_t code,
 	int number;
 
 	FAILS(evensong_replica_wait_ready(which, -1), code, words);
+	FAILS(evensong_replica_stop_waiting(which), code, words);
 	FAILS(evensong_replica_update(which, "x", 1, NULL, 0, NULL), code, words);
 	FAILS(evensong_replica_submit(which, "x", 1, on_done, NULL), code, words);
 	FAILS(evensong_replica_read(which, read_count, &number), code, words);
@@ -453,6 +490,66 @@ static void saved(void)
 	OK(evensong_replica_read(handle, read_count, &number));
 	CHECK(number == 2);
 	finish();
+}
+
+static atomic_int snapshot_answer, restore_answer;
+
+static int snapshot_nothing(void *context, evensong_buffer_t *out)
+{
+	(void)context, (void)out;
+	return snapshot_answer;
+}
+
+static int restore_nothing(void *context, const void *data, size_t len)
+{
+	(void)context, (void)data;
+	CHECK(len == 0);
+	return restore_answer;
+}
+
+/* The first snapshot is empty, and so cannot be mapped. The count comes from the log alone. */
+static void directory(void)
+{
+	evensong_replica_status_t status = { .size = sizeof(status) };
+	int number;
+
+	options.directory = getenv("DIRECTORY");
+	options.snapshot = snapshot_nothing;
+	options.restore = restore_nothing;
+	options.members = NULL;
+	start();
+	OK(update("x"));
+	finish();
+
+	count = 0;
+	restore_answer = 7;
+	OK(evensong_replica_initialize(&handle, "calls", &options));
+	FAILS(evensong_replica_wait_ready(handle, -1), CS_ERR_FAILED_OPERATION, "the restore callback has returned 7");
+	OK(evensong_replica_finalize(handle));
+
+	restore_answer = 0;
+	start();
+	OK(evensong_replica_read(handle, read_count, &number));
+	OK(evensong_replica_status_get(handle, &status));
+	CHECK(number == 1 && status.directory == EVENSONG_DIRECTORY_INTACT && status.is_durable);
+	finish();
+}
+
+static void failed_snapshot(void)
+{
+	evensong_replica_status_t status = { .size = sizeof(status) };
+
+	options.directory = getenv("DIRECTORY");
+	options.snapshot = snapshot_nothing;
+	snapshot_answer = 7;
+	OK(evensong_replica_initialize(&handle, "calls", &options));
+	while (!strstr(status.text, "the snapshot callback has returned 7") && !usleep(10000))
+		OK(evensong_replica_status_get(handle, &status));
+	CHECK(status.error == CS_ERR_TRY_AGAIN);
+	snapshot_answer = 0;
+	OK(evensong_replica_wait_ready(handle, -1));
+	OK(update("x"));
+	OK(evensong_replica_finalize(handle));
 }
 
 /* Submits until the library refuses, while the apply callback blocks. Returns the number of outstanding calls. */
@@ -680,6 +777,7 @@ int main(int argc, char **argv)
 		SCENE(results), SCENE(arguments), SCENE(structures), SCENE(stale), SCENE(forks), SCENE(callbacks),
 		SCENE(failed_apply), SCENE(saved), SCENE(polling), SCENE(finalizing), SCENE(signals), SCENE(elections),
 		SCENE(crash), SCENE(handled_crash), SCENE(race), SCENE(daemon_fails), SCENE(no_daemon),
+		SCENE(first_release), SCENE(directory), SCENE(failed_snapshot),
 	};
 
 	CHECK(argc == 2 && !sem_init(&entered, 0, 0) && !sem_init(&released, 0, 0));

@@ -13,7 +13,9 @@ fn scene(daemon: &Daemon, name: &str, is_static: bool) -> Program {
 
 /// The library must not print, not even when a callback fails.
 fn passes(name: &str) {
-    assert_eq!(scene(&Daemon::start(), name, false).run().expect_success().stderr, "");
+    let daemon = Daemon::start();
+    let program = scene(&daemon, name, false).env("DIRECTORY", daemon.dir().join("calls"));
+    assert_eq!(program.run().expect_success().stderr, "");
 }
 
 #[test]
@@ -29,6 +31,11 @@ fn null_pointers_and_invalid_values_are_named_and_have_no_effect() {
 #[test]
 fn options_are_validated_and_structures_of_a_later_release_are_accepted() {
     passes("structures");
+}
+
+#[test]
+fn the_shorter_structures_of_the_first_release_work_and_are_not_overrun() {
+    passes("first_release");
 }
 
 #[test]
@@ -59,6 +66,16 @@ fn a_failed_apply_is_contained_in_a_static_program_too() {
 #[test]
 fn a_saved_state_resumes_unless_the_program_refuses_the_loss() {
     passes("saved");
+}
+
+#[test]
+fn an_empty_snapshot_is_loaded_from_a_directory_and_a_failed_restore_leaves_it_intact() {
+    passes("directory");
+}
+
+#[test]
+fn a_failed_snapshot_for_the_directory_is_named_and_repeated() {
+    passes("failed_snapshot");
 }
 
 #[test]

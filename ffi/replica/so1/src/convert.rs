@@ -1,6 +1,6 @@
 //! Converts the values of `evensong-client` to their C structures.
 
-use evensong_client::{Error, Leader, ReplicaId, Stamp, Status, Wait};
+use evensong_client::{Error, Found, Leader, ReplicaId, Stamp, Status, Wait};
 use evensong_types::cs_error_t;
 
 use crate::failure::{self, Failure};
@@ -24,7 +24,7 @@ pub fn status(status: Status, explain: impl FnOnce(Error) -> Failure) -> evenson
     let (error, text) = match (status.failure.map(explain), status.waiting) {
         (Some(failure), _) => (failure.code, failure.text),
         (None, Some(wait)) => {
-            let cause = status.retrying.filter(|error| matches!(error, Error::Transfer(_)));
+            let cause = status.retrying.filter(|error| matches!(error, Error::Transfer(_) | Error::Storage(_)));
             (cs_error_t::CS_ERR_TRY_AGAIN, Failure::from(cause.unwrap_or(Error::Unavailable(wait))).text)
         }
         (None, None) => (cs_error_t::CS_OK, status.retrying.map(|error| Failure::from(error).text).unwrap_or_default()),
@@ -38,6 +38,17 @@ pub fn status(status: Status, explain: impl FnOnce(Error) -> Failure) -> evenson
         member_count: status.members.len().min(EVENSONG_REPLICA_MEMBERS_MAX),
         members: std::array::from_fn(|index| status.members.get(index).copied().map(id).unwrap_or_default()),
         text: failure::text(&text),
+        directory: status.directory.as_ref().map_or(EVENSONG_DIRECTORY_NONE, found),
+        is_durable: status.is_durable.into(),
+        damage: failure::text(status.damage.as_deref().unwrap_or_default()),
+    }
+}
+
+fn found(found: &Found) -> u32 {
+    match found {
+        Found::Intact => EVENSONG_DIRECTORY_INTACT,
+        Found::Empty => EVENSONG_DIRECTORY_EMPTY,
+        _ => EVENSONG_DIRECTORY_DAMAGED,
     }
 }
 
@@ -49,6 +60,9 @@ fn wait(wait: &Wait) -> u32 {
         Wait::Replicas(_) => EVENSONG_WAIT_REPLICAS,
         Wait::Snapshot(_) => EVENSONG_WAIT_SNAPSHOT,
         Wait::State => EVENSONG_WAIT_CALLBACK,
+        Wait::InitialStates(_) => EVENSONG_WAIT_INITIAL_STATES,
+        Wait::Updates(_) => EVENSONG_WAIT_UPDATES,
+        Wait::Directory => EVENSONG_WAIT_DIRECTORY,
         _ => EVENSONG_WAIT_DAEMON,
     }
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::ffi::c_char;
 
-use evensong_client::Error;
+use evensong_client::{Error, Wait};
 use evensong_types::cs_error_t;
 
 use crate::types::EVENSONG_REPLICA_TEXT_SIZE;
@@ -55,6 +55,11 @@ impl From<Error> for Failure {
         let code = match error {
             // No other error may have this code, because it alone means that an update may have been applied.
             Error::UnknownOutcome => cs_error_t::CS_ERR_TIMEOUT,
+            Error::Unavailable(Wait::AbsentNodes(_)) => {
+                // The remedy names the Rust method.
+                let text = error.to_string().replace("stop_waiting", "evensong_replica_stop_waiting");
+                return Failure::new(cs_error_t::CS_ERR_TRY_AGAIN, text);
+            }
             Error::Unavailable(_) | Error::Transfer(_) => cs_error_t::CS_ERR_TRY_AGAIN,
             Error::Timeout => {
                 let text = "the local daemon or its ring has not answered in time: check `evensong status`";
@@ -73,9 +78,9 @@ impl From<Error> for Failure {
                 let text = format!("{error}; the loss callback has not returned EVENSONG_LOSS_CONTINUE");
                 return Failure::new(cs_error_t::CS_ERR_FAILED_OPERATION, text);
             }
-            Error::Stopped(_) => cs_error_t::CS_ERR_FAILED_OPERATION,
+            Error::Stopped(_) | Error::Storage(_) => cs_error_t::CS_ERR_FAILED_OPERATION,
             Error::Incompatible => cs_error_t::CS_ERR_VERSION,
-            Error::PermissionDenied => cs_error_t::CS_ERR_ACCESS,
+            Error::PermissionDenied | Error::Directory(_) => cs_error_t::CS_ERR_ACCESS,
             Error::Invalid(_) => cs_error_t::CS_ERR_INVALID_PARAM,
             Error::TooBig { .. } => cs_error_t::CS_ERR_TOO_BIG,
             Error::AlreadyJoined => cs_error_t::CS_ERR_EXIST,

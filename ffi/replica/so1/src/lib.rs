@@ -7,6 +7,7 @@
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are above")]
 
 mod arguments;
+mod buffer;
 mod candidate;
 mod convert;
 mod descriptor;
@@ -15,6 +16,7 @@ mod events;
 mod failure;
 mod instance;
 mod machine;
+mod mapping;
 mod sanitizer;
 mod threads;
 pub mod types;
@@ -23,6 +25,7 @@ use std::ffi::{c_char, c_int, c_void};
 use std::mem::MaybeUninit;
 use std::sync::Arc;
 
+use evensong_client::Error;
 use evensong_runtime::arguments::store;
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
@@ -41,12 +44,15 @@ use crate::types::*;
 /// Prepare the initial or the saved state first, because callbacks can run before this call has returned.
 ///
 /// The call waits for the local daemon, but not for the other replicas: `evensong_replica_wait_ready` does that.
+/// With a directory, it also reads and verifies all files, and the library's thread then loads the state from them.
 /// `evensong_replica_finalize` ends the replica.
 ///
 /// # Errors
 ///
-/// - `CS_ERR_INVALID_PARAM`: The `size` of the options is wrong, a required callback is NULL, or the saved version is
-///   damaged.
+/// - `CS_ERR_INVALID_PARAM`: The `size` of the options is wrong, a required callback is NULL, the saved version is
+///   damaged, or the directory's path is empty.
+/// - `CS_ERR_ACCESS`: The directory is in use, belongs to another name or node, has a newer format, or is not
+///   accessible. Or the user may not connect to the daemon.
 /// - `CS_ERR_NOT_SUPPORTED`: The options set a field of a later release.
 /// - `CS_ERR_BAD_FLAGS`: The flags are unknown or conflict.
 /// - `CS_ERR_NAME_TOO_LONG`: The name has more than 120 bytes.
@@ -96,11 +102,33 @@ pub extern "C" fn evensong_replica_wait_ready(handle: evensong_replica_handle_t,
     })
 }
 
+/// Ends the group's wait for absent nodes, and accepts that their updates are lost.
+///
+/// Call it on any one replica or candidate whose status is `EVENSONG_WAIT_ABSENT_NODES`, and only if those nodes are gone
+/// for good or have lost their state. The whole group then continues from the newest copy that it has, after the loss
+/// callbacks have agreed. The call does not wait for that: `evensong_replica_wait_ready` does.
+///
+/// # Errors
+///
+/// - `CS_ERR_NOT_EXIST`: The replica does not wait for absent nodes.
+#[no_mangle]
+pub extern "C" fn evensong_replica_stop_waiting(handle: evensong_replica_handle_t) -> cs_error_t {
+    immediate(|| {
+        let instance = find(handle)?;
+        match instance.control.stop_waiting() {
+            Ok(()) => Ok(()),
+            Err(Error::Invalid(reason)) => Err(Failure::new(cs_error_t::CS_ERR_NOT_EXIST, reason)),
+            Err(error) => Err(instance.explain(error)),
+        }
+    })
+}
+
 /// Applies an update on all replicas, and waits for its result.
 ///
 /// The update is a copy of the `len` bytes at `data`. The call succeeds once replicas on more than half of the nodes
-/// hold it, and this replica has applied it. It waits during a change of the membership, up to the timeout of the
-/// options. `evensong_replica_submit` is the form that does not wait.
+/// hold it, and this replica has applied it. If all replicas have a directory, they hold it on disk. The call waits
+/// during a change of the membership, up to the timeout of the options. `evensong_replica_submit` is the form that does
+/// not wait.
 ///
 /// The result is what the apply callback has appended on this replica. The call copies up to `result_size` bytes of it
 /// to `result`, and stores its full length in `result_len`. So a result was cut off if that length exceeds
@@ -247,9 +275,10 @@ pub unsafe extern "C" fn evensong_replica_read_local(
 
 /// Lets the program save the state with its version.
 ///
-/// Works like `evensong_replica_read_local`, and also passes the version to `save`. The library itself writes nothing
-/// to disk. Store the state and the version so that a crash cannot separate them, for example in one file that is
-/// renamed. Updates wait while `save` runs, so copy a large state there, and write it afterwards.
+/// Works like `evensong_replica_read_local`, and also passes the version to `save`. A program with a directory needs
+/// this only for backups. Store the state and the version so that a crash cannot separate them, for example in one file
+/// that is renamed. Updates wait while `save` runs, so copy a large state there, and write it afterwards. The copy lacks
+/// all later updates, so only a directory protects those from a power failure.
 ///
 /// To start from the copy, load the state, and pass the version to `evensong_replica_initialize` as `saved_version`. If
 /// the group has gone on meanwhile, the replica gets a snapshot. If half of the replicas or more start from copies, the
@@ -285,12 +314,9 @@ pub unsafe extern "C" fn evensong_replica_status_get(
 ) -> cs_error_t {
     immediate(|| {
         let instance = find(handle)?;
-        // SAFETY: the caller guarantees that the pointer is valid, and `size` checks the length of the structure.
-        unsafe {
-            arguments::size(status, "status")?;
-            status.write(convert::status(instance.control.status(), |error| instance.explain(error)));
-        }
-        Ok(())
+        let current = convert::status(instance.control.status(), |error| instance.explain(error));
+        // SAFETY: the caller guarantees that the pointer is valid.
+        unsafe { arguments::store_status(status, current) }
     })
 }
 
@@ -354,9 +380,13 @@ pub extern "C" fn evensong_replica_last_error() -> *const c_char {
 /// Copies the `len` bytes at `data` to the end of `buffer`, which is valid only during the callback that has got it. If
 /// this call fails, that callback counts as failed, whatever it returns.
 ///
+/// With a directory, a snapshot goes to its file while it is appended, so it needs no second copy in memory. The call can
+/// then wait for the disk, and only the callback's own thread may make it.
+///
 /// # Errors
 ///
 /// - `CS_ERR_NO_MEMORY`: The buffer cannot grow.
+/// - `CS_ERR_NO_SPACE`: The snapshot's file cannot be written.
 #[no_mangle]
 pub unsafe extern "C" fn evensong_buffer_append(
     buffer: *mut evensong_buffer_t,
@@ -364,7 +394,7 @@ pub unsafe extern "C" fn evensong_buffer_append(
     len: usize,
 ) -> cs_error_t {
     // SAFETY: the caller guarantees that the pointers are valid, and the library does not use the buffer meanwhile.
-    immediate(|| unsafe { (*required(buffer, "buffer")?).append(arguments::bytes(data, len)) })
+    immediate(|| unsafe { (*required(buffer, "buffer")?).0.append(arguments::bytes(data, len)) })
 }
 
 /// Compares two stamps or fencing tokens.
@@ -385,8 +415,8 @@ pub extern "C" fn evensong_stamp_compare(first: evensong_stamp_t, second: evenso
 /// The call neither waits for the other candidates nor stands for election: `evensong_election_campaign` does that.
 ///
 /// A candidate is a replica whose state the library supplies. So its handle also works with
-/// `evensong_replica_wait_ready`, `evensong_replica_status_get`, `evensong_replica_fd_get`, `evensong_replica_dispatch`
-/// and `evensong_replica_finalize`.
+/// `evensong_replica_wait_ready`, `evensong_replica_stop_waiting`, `evensong_replica_status_get`,
+/// `evensong_replica_fd_get`, `evensong_replica_dispatch` and `evensong_replica_finalize`.
 ///
 /// # Errors
 ///

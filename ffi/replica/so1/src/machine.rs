@@ -1,15 +1,17 @@
 //! The state machine and the loss handler that call a C program's callbacks.
 
 use std::ffi::{c_int, c_void};
-use std::io;
+use std::io::{self, Read};
+use std::num::NonZeroUsize;
 use std::sync::{Arc, OnceLock};
 
-use evensong_client::{Loss, OnLoss, ReplicaId, Stamp, StateMachine, Update};
-use evensong_types::cs_error_t;
+use evensong_client::{Loss, OnLoss, ReplicaId, SnapshotReader, Stamp, StateMachine, Update};
 
+use crate::buffer::{Buffer, Sink};
 use crate::convert;
 use crate::entry::restricted;
 use crate::failure::{self, Failure, Result};
+use crate::mapping::Mapping;
 use crate::types::*;
 
 /// A context or an argument of the program.
@@ -52,9 +54,21 @@ impl Machine {
 
     /// Stops the replica as a panic of a Rust state does, but prints nothing. The callback has already returned, so the
     /// unwinding passes only Rust frames, up to where the replica catches it.
-    fn break_down(&self, reason: String) -> ! {
-        self.breakage.get_or_init(|| reason);
+    fn break_down(&self, reason: &io::Error) -> ! {
+        self.breakage.get_or_init(|| reason.to_string());
         std::panic::resume_unwind(Box::new(()))
+    }
+
+    fn take_snapshot(&self, sink: Sink<'_>) -> io::Result<()> {
+        // SAFETY: the program has supplied this callback for this context, and the buffer outlives the call.
+        collect("snapshot", sink, |buffer| unsafe { (self.snapshot)(self.context.get(), buffer) })
+    }
+
+    /// # Safety
+    /// `data` has `len` readable bytes.
+    unsafe fn restore_from(&mut self, data: *const c_void, len: usize) -> io::Result<()> {
+        // SAFETY: the program has supplied this callback for this context, and the caller guarantees the bytes.
+        check("restore", || unsafe { (self.restore)(self.context.get(), data, len) })
     }
 }
 
@@ -64,9 +78,15 @@ impl StateMachine for Machine {
     fn execute(&mut self, update: Update<'_>) -> Vec<u8> {
         let (sender, stamp) = (convert::id(update.sender), convert::stamp(update.stamp));
         let update = evensong_update_t { data: update.data.as_ptr().cast(), len: update.data.len(), sender, stamp };
-        // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the call.
-        let applied = collect("apply", |result| unsafe { (self.apply)(self.context.get(), &raw const update, result) });
-        applied.unwrap_or_else(|reason| self.break_down(reason))
+        let mut output = Vec::new();
+        let applied = collect("apply", Sink::Memory(&mut output), |result| {
+            // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the call.
+            unsafe { (self.apply)(self.context.get(), &raw const update, result) }
+        });
+        if let Err(reason) = applied {
+            self.break_down(&reason);
+        }
+        output
     }
 
     fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
@@ -74,52 +94,58 @@ impl StateMachine for Machine {
         let (members, stamp) = (Vec::from_iter(members.iter().copied().map(convert::id)), convert::stamp(stamp));
         // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the call.
         let call = || unsafe { callback(self.context.get(), members.as_ptr(), members.len(), &raw const stamp) };
-        check("members", call).unwrap_or_else(|reason| self.break_down(reason));
+        check("members", call).unwrap_or_else(|reason| self.break_down(&reason));
     }
 
     fn save(&self) -> io::Result<Vec<u8>> {
-        // SAFETY: the program has supplied this callback for this context, and the buffer outlives the call.
-        collect("snapshot", |buffer| unsafe { (self.snapshot)(self.context.get(), buffer) }).map_err(io::Error::other)
+        let mut snapshot = Vec::new();
+        self.take_snapshot(Sink::Memory(&mut snapshot))?;
+        Ok(snapshot)
+    }
+
+    fn save_to(&self, out: &mut dyn io::Write) -> io::Result<()> {
+        self.take_snapshot(Sink::File(out))
     }
 
     fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()> {
-        // SAFETY: the program has supplied this callback for this context, and the snapshot outlives the call.
-        let call = || unsafe { (self.restore)(self.context.get(), snapshot.as_ptr().cast(), snapshot.len()) };
-        check("restore", call).map_err(io::Error::other)
+        // SAFETY: the vector has these bytes, and outlives the call.
+        unsafe { self.restore_from(snapshot.as_ptr().cast(), snapshot.len()) }
+    }
+
+    fn load_from(&mut self, snapshot: &mut SnapshotReader) -> io::Result<()> {
+        let size = snapshot.size();
+        let Ok(len) = usize::try_from(size) else {
+            return Err(io::Error::other(format!("the snapshot of {size} bytes exceeds this program's address space")));
+        };
+        // An empty range cannot be mapped.
+        if let (Some(file), Some(mapped_len)) = (snapshot.file(), NonZeroUsize::new(len)) {
+            let mapping = Mapping::new(file, mapped_len)?;
+            // SAFETY: the mapping has these bytes, and outlives the call.
+            return unsafe { self.restore_from(mapping.start(), len) };
+        }
+        let mut bytes = Vec::new();
+        bytes.try_reserve_exact(len)?;
+        snapshot.read_to_end(&mut bytes)?;
+        self.load(bytes)
     }
 }
 
 /// Runs the callback with this name, and describes its failure.
-fn check(name: &str, callback: impl FnOnce() -> c_int) -> std::result::Result<(), String> {
-    match restricted(callback) {
-        0 => Ok(()),
-        1 => Err(format!("the {name} callback has returned 1, which is CS_OK, but only 0 means success")),
-        code => Err(format!("the {name} callback has returned {code}")),
-    }
+fn check(name: &str, callback: impl FnOnce() -> c_int) -> io::Result<()> {
+    let text = match restricted(callback) {
+        0 => return Ok(()),
+        1 => format!("the {name} callback has returned 1, which is CS_OK, but only 0 means success"),
+        code => format!("the {name} callback has returned {code}"),
+    };
+    Err(io::Error::other(text))
 }
 
-/// As `check`, and returns what the callback has appended to its buffer.
-fn collect(name: &str, callback: impl FnOnce(*mut evensong_buffer_t) -> c_int) -> std::result::Result<Vec<u8>, String> {
-    let mut buffer = evensong_buffer_t { bytes: Vec::new(), is_incomplete: false };
+/// As `check`, for a callback that appends to `sink`. A failed append is the cause of whatever the callback returns.
+fn collect(name: &str, sink: Sink<'_>, callback: impl FnOnce(*mut evensong_buffer_t) -> c_int) -> io::Result<()> {
+    let mut buffer = evensong_buffer_t(Buffer::new(sink));
     let checked = check(name, || callback(&raw mut buffer));
-    match buffer.is_incomplete {
-        true => Err(format!("evensong_buffer_append has failed in the {name} callback")),
-        false => checked.map(|()| buffer.bytes),
-    }
-}
-
-impl evensong_buffer_t {
-    /// Any failure spoils the buffer, so that a callback which ignores it cannot pass on a part of its bytes.
-    pub(crate) fn append(&mut self, bytes: Result<&[u8]>) -> Result<()> {
-        let appended = bytes.and_then(|bytes| {
-            let total = self.bytes.len().saturating_add(bytes.len());
-            let failure =
-                |_| Failure::new(cs_error_t::CS_ERR_NO_MEMORY, format!("there is no memory for {total} bytes"));
-            self.bytes.try_reserve(bytes.len()).map_err(failure).map(|()| self.bytes.extend_from_slice(bytes))
-        });
-        self.is_incomplete |= appended.is_err();
-        appended
-    }
+    buffer.0.finish(name)?;
+    checked
 }
 
 pub fn loss_handler(callback: evensong_loss_fn_t, context: Pointer) -> Result<impl FnMut(&Loss) -> OnLoss + Send> {

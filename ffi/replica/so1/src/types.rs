@@ -8,6 +8,8 @@ use std::ffi::{c_char, c_int, c_void};
 
 use evensong_types::cs_error_t;
 
+use crate::buffer::Buffer;
+
 /// The largest update, in bytes.
 pub const EVENSONG_REPLICA_UPDATE_MAX: usize = 1047542;
 /// The size of an array that holds any version, with its terminating NUL.
@@ -18,13 +20,26 @@ pub const EVENSONG_REPLICA_TEXT_SIZE: usize = 1024;
 pub const EVENSONG_REPLICA_MEMBERS_MAX: usize = 128;
 
 /// After half of the nodes or more have lost their state, wait for a replica on every node. Only then is the group
-/// certain to find the newest copy. The whole group waits if one replica does. This is the default with a saved
-/// version. A program that saves its state should also set it when it has no copy, because a majority without copies
-/// would otherwise start empty, and a later replica would have to discard the only one.
+/// certain to find the newest copy. The whole group waits if one replica does. This is the default with a directory
+/// or a saved version. A program that saves its state itself should also set it when it has no copy, because a majority
+/// without copies would otherwise start empty, and a later replica would have to discard the only one.
 pub const EVENSONG_REPLICA_START_WITH_ALL: u32 = 1;
-/// In that case, wait only for a majority, as is necessary if a node is gone for good. This is the default without a
-/// saved version.
+/// In that case, wait only for a majority. This is the default without a directory or a saved version.
+/// `evensong_replica_stop_waiting` has the same effect on a group that already waits.
 pub const EVENSONG_REPLICA_START_WITH_MAJORITY: u32 = 2;
+/// If the group starts for the first time, it starts from this replica's initial state, and not from that of another
+/// member. Set it on the one node that has existing data. Give the other nodes a directory or
+/// `EVENSONG_REPLICA_START_WITH_ALL`, so that they do not start without it. It has no effect once the group has updates.
+pub const EVENSONG_REPLICA_INITIAL_STATE_COUNTS: u32 = 4;
+
+/// The replica has no directory.
+pub const EVENSONG_DIRECTORY_NONE: u32 = 0;
+/// The directory had the replica's state. A torn end of the log, as a power failure leaves it, was cut off.
+pub const EVENSONG_DIRECTORY_INTACT: u32 = 1;
+/// The directory was missing or empty. That is expected only at this node's first start with a directory.
+pub const EVENSONG_DIRECTORY_EMPTY: u32 = 2;
+/// The directory was damaged. The replica has kept its files in a subdirectory, and gets the state from the others.
+pub const EVENSONG_DIRECTORY_DAMAGED: u32 = 3;
 
 /// No replica has any update, so the group starts from the initial state of one member. That is expected only at the
 /// group's first start.
@@ -46,7 +61,8 @@ pub const EVENSONG_WAIT_NONE: u32 = 0;
 pub const EVENSONG_WAIT_QUORUM: u32 = 1;
 /// At most half of the nodes have a replica.
 pub const EVENSONG_WAIT_MORE_REPLICAS: u32 = 2;
-/// An absent node may have newer updates. Bring it back, and do not restart the running replicas.
+/// An absent node may have newer updates. Bring it back, and do not restart the running replicas. If it is gone for
+/// good, call `evensong_replica_stop_waiting`.
 pub const EVENSONG_WAIT_ABSENT_NODES: u32 = 3;
 /// Replicas in the group have not answered yet, and the others are too few without them.
 pub const EVENSONG_WAIT_REPLICAS: u32 = 4;
@@ -56,6 +72,12 @@ pub const EVENSONG_WAIT_SNAPSHOT: u32 = 5;
 pub const EVENSONG_WAIT_DAEMON: u32 = 6;
 /// A callback of this program has not returned for a second.
 pub const EVENSONG_WAIT_CALLBACK: u32 = 7;
+/// Several replicas have `EVENSONG_REPLICA_INITIAL_STATE_COUNTS`. Restart all but one of them without it.
+pub const EVENSONG_WAIT_INITIAL_STATES: u32 = 8;
+/// Another replica has yet to send the updates that this one has missed.
+pub const EVENSONG_WAIT_UPDATES: u32 = 9;
+/// The replica is loading or writing the files of its directory.
+pub const EVENSONG_WAIT_DIRECTORY: u32 = 10;
 
 /// As `evensong_election_campaign`.
 pub const EVENSONG_ELECTION_CAMPAIGN: u32 = 1;
@@ -68,10 +90,7 @@ pub const EVENSONG_ELECTION_RESIGN: u32 = 3;
 pub type evensong_replica_handle_t = u64;
 
 /// Collects the result of an update, or a snapshot. The library owns it, and `evensong_buffer_append` fills it.
-pub struct evensong_buffer_t {
-    pub(crate) bytes: Vec<u8>,
-    pub(crate) is_incomplete: bool,
-}
+pub struct evensong_buffer_t<'a>(pub(crate) Buffer<'a>);
 
 /// Identifies a replica from its start to its end, even if a later process has the same pid. It has no padding, so
 /// memcmp(3) can test for equality.
@@ -158,6 +177,13 @@ pub struct evensong_replica_status_t {
     pub members: [evensong_replica_id_t; EVENSONG_REPLICA_MEMBERS_MAX],
     /// Why it has stopped, which step keeps failing, or what it waits for. It is empty if all is well.
     pub text: [c_char; EVENSONG_REPLICA_TEXT_SIZE],
+    /// One of `EVENSONG_DIRECTORY_*`: what the replica has found in its directory at its start. A later release may
+    /// add other values.
+    pub directory: u32,
+    /// 1 if all `members` have a directory, so that successful updates survive a power failure, and otherwise 0.
+    pub is_durable: u32,
+    /// What was damaged in the directory, and where the files are kept. It is empty if nothing was damaged.
+    pub damage: [c_char; EVENSONG_REPLICA_TEXT_SIZE],
 }
 
 /// Applies `update` to the state, and may append an answer for its sender to `result`. It runs on the library's thread,
@@ -173,14 +199,17 @@ pub type evensong_apply_fn_t = Option<
     ) -> c_int,
 >;
 
-/// Appends the whole state to `snapshot`, for a replica that lacks it. It runs on the library's thread, with the state
-/// locked. It returns 0, or any other value to have the transfer repeated later.
+/// Appends the whole state to `snapshot`, for a replica that lacks it or for the directory. It runs on the library's
+/// thread, with the state locked. It returns 0, or any other value to have the snapshot repeated later.
 pub type evensong_snapshot_fn_t =
     Option<unsafe extern "C" fn(context: *mut c_void, snapshot: *mut evensong_buffer_t) -> c_int>;
 
 /// Replaces the state by the snapshot of `len` bytes at `data`, which have no particular alignment. It runs on the
 /// library's thread, with the state locked. It returns 0. Or it leaves the state unchanged and returns any other value,
 /// and the transfer is repeated later.
+///
+/// With a directory, `data` is a read-only mapping of the snapshot's file. The callback then also runs at the start,
+/// where a failure stops the replica.
 pub type evensong_restore_fn_t =
     Option<unsafe extern "C" fn(context: *mut c_void, data: *const c_void, len: usize) -> c_int>;
 
@@ -266,12 +295,16 @@ pub struct evensong_replica_options_t {
     pub changed: evensong_changed_fn_t,
     /// NULL, or the version from `evensong_replica_save`, if the program has loaded the state that it saved with that
     /// version, under the same name. The two must match exactly, because replicas with equal versions exchange no
-    /// snapshot.
+    /// snapshot. It is ignored if the directory has a state.
     pub saved_version: *const c_char,
     /// How long an update or consistent read waits for its result. The default is 60,000.
     pub timeout_ms: u32,
-    /// 0, or one of `EVENSONG_REPLICA_START_*`.
+    /// 0 or one of `EVENSONG_REPLICA_START_*`, to which `EVENSONG_REPLICA_INITIAL_STATE_COUNTS` may be added.
     pub flags: u32,
+    /// NULL to keep the state only in memory, or the path of a directory in which the library keeps it through restarts
+    /// and power failures. It is created if it is missing. Each replica needs its own, on a local disk. The program
+    /// always starts with its initial state, and the library restores the rest through the callbacks.
+    pub directory: *const c_char,
 }
 
 /// The callbacks and settings of a candidate. Zero the structure first, because zero selects the default of each field,
@@ -292,4 +325,7 @@ pub struct evensong_election_options_t {
     /// How long a leader may take from the end of one campaign to the next. The default is 10,000, and the minimum
     /// 2,000. Use the same lease for every candidate.
     pub lease_ms: u32,
+    /// NULL, or the path of a directory, as for a replica. With it, fencing tokens keep growing through a restart of all
+    /// candidates, whatever the clocks say. The first start then needs a candidate on every node.
+    pub directory: *const c_char,
 }
