@@ -1,6 +1,6 @@
 /*
  * table - a replicated key-value table. Run it on every node, and type "KEY VALUE" to set or "KEY" to get.
- * With a file as its argument, it starts from that file and saves to it at its end.
+ * With a directory as its argument, it keeps its rows there, and they survive a power failure of all nodes.
  */
 #include <err.h>
 #include <evensong/replica.h>
@@ -11,7 +11,7 @@
 
 /* An update is one row, and a snapshot is all rows. They hold only characters, so every CPU encodes them alike. */
 struct row { char key[32], value[96]; };
-static struct { char version[EVENSONG_REPLICA_VERSION_SIZE]; struct row rows[ROWS]; } table;
+static struct row table[ROWS];
 
 /* Returns the row with this key, or else the first free row, or else NULL. */
 static struct row *find(struct row *rows, const char *key)
@@ -33,15 +33,15 @@ static int apply(void *rows, const evensong_update_t *update, evensong_buffer_t 
 	return evensong_buffer_append(result, answer, strlen(answer) + 1) != CS_OK;
 }
 
-/* These two bring a replica up to date after a join or a merge. */
+/* These two carry the table to and from the directory, and to a replica that lacks it. */
 static int snapshot(void *rows, evensong_buffer_t *out)
 {
-	return evensong_buffer_append(out, rows, sizeof(table.rows)) != CS_OK;
+	return evensong_buffer_append(out, rows, sizeof(table)) != CS_OK;
 }
 
 static int restore(void *rows, const void *data, size_t len)
 {
-	if (len != sizeof(table.rows))
+	if (len != sizeof(table))
 		return -1;
 	memcpy(rows, data, len);
 	return 0;
@@ -63,36 +63,15 @@ static void get(void *rows, void *argument)
 		snprintf(wanted->value, sizeof(wanted->value), "%.95s", row->value);
 }
 
-/* Renaming keeps the rows and their version together. To survive a power failure, call fsync(2) before it. */
-static void save(void *rows, const char *version, void *path)
-{
-	char partial[4096];
-
-	(void)rows;
-	snprintf(table.version, sizeof(table.version), "%s", version);
-	snprintf(partial, sizeof(partial), "%s.new", (char *)path);
-	FILE *file = fopen(partial, "wb");
-	size_t written = file ? fwrite(&table, sizeof(table), 1, file) : 0;
-	if (!file || fclose(file) || !written || rename(partial, path))
-		warn("%s", partial);
-}
-
 int main(int argc, char **argv)
 {
-	evensong_replica_options_t options = { .size = sizeof(options), .context = table.rows,
-		.apply = apply, .snapshot = snapshot, .restore = restore, .loss = accept_loss };
-	FILE *file = argc > 1 ? fopen(argv[1], "rb") : NULL;
+	/* The table always starts empty. The library fills it from the directory, or from the other nodes. */
+	evensong_replica_options_t options = { .size = sizeof(options), .context = table, .apply = apply,
+		.snapshot = snapshot, .restore = restore, .loss = accept_loss, .directory = argc > 1 ? argv[1] : NULL };
 	evensong_replica_handle_t handle;
 	cs_error_t error = CS_OK;
 	char line[256], answer[16];
 
-	/* Even without a file, wait for all nodes, because another one may have the only copy. */
-	options.flags = argc > 1 ? EVENSONG_REPLICA_START_WITH_ALL : 0;
-	if (file) {
-		options.saved_version = table.version;
-		if (!fread(&table, sizeof(table), 1, file) || fclose(file))
-			errx(1, "%s is damaged: remove it, or use another copy", argv[1]);
-	}
 	if (evensong_replica_initialize(&handle, "table", &options) != CS_OK)
 		errx(1, "%s", evensong_replica_last_error());
 	setvbuf(stdout, NULL, _IOLBF, 0);
@@ -109,8 +88,6 @@ int main(int argc, char **argv)
 			error = evensong_replica_read(handle, get, &row);
 		puts(error != CS_OK ? evensong_replica_last_error() : words == 2 ? answer : row.value);
 	}
-	if (argc > 1 && evensong_replica_save(handle, -1, save, argv[1]) != CS_OK)
-		warnx("%s", evensong_replica_last_error());
 	evensong_replica_finalize(handle);
 	return !feof(stdin);
 }
