@@ -90,7 +90,8 @@ help-all::
 	@echo '  make test-stack    the long tests with pacemaker or a quorum device, the rolling switch from corosync, and'
 	@echo '                     the rarer advice of evensong status'
 	@echo '  make test-failures fail each kind of system call of a running daemon, and exhaust its limits; needs root'
-	@echo '  make test-replica  replicated state and an election in C, through 50 faults; needs root'
+	@echo '  make test-replica  replicated state and an election in C, through 50 faults with power failures, and'
+	@echo '                     with 400 MB of state; needs root and loop devices'
 	@echo '  make test-upgrade  build releases 0.1.0 to 0.6.0 from git, and run their clients and daemons with this build'
 	@echo '                     (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo '  make loom          model-check the wake-up protocol of the shared-memory ring buffers'
@@ -168,7 +169,7 @@ test-failures: need stage
 	$(CARGO) test $(SYSTEM_TESTS) --test lifecycle -- --ignored system_calls::
 
 test-replica: need stage
-	$(CARGO) test $(SYSTEM_TESTS) --test replica -- --ignored --show-output
+	$(CARGO) test $(SYSTEM_TESTS) --test replica -- --ignored --test-threads 1 --show-output
 
 deny:
 	@$(CARGO) deny --version >/dev/null 2>&1 || { echo 'cargo-deny is missing: cargo install --locked cargo-deny' >&2; exit 1; }

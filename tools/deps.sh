@@ -106,6 +106,7 @@ tests)
 	need procps 'ps and pkill, for the tests on processes' have ps
 	want iproute2 'ip and tc, for multi-node tests' have_admin ip
 	want nftables 'nft, for partitions and packet loss in multi-node tests' have_admin nft
+	want e2fsprogs 'mkfs.ext4, for the disks that lose power in the tests of replicas' have_admin mkfs.ext4
 	want strace 'fails the system calls of a running daemon' have strace
 	want valgrind 'checks the examples, and a client that forks in a callback' have valgrind
 	want "libgcc-$(cc -dumpversion 2>/dev/null)-dev" 'the sanitizers, for the same tests' have_sanitizers

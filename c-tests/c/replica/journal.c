@@ -1,6 +1,7 @@
 /*
- * journal NUMBER - appends unique ids to a replicated journal, reads it and campaigns, all from one poll loop. The ids
- * count up from NUMBER * 1000000. It prints these lines, with times in nanoseconds of the host's monotonic clock:
+ * journal NUMBER [DIRECTORY DIRECTORY] - appends unique ids to a replicated journal, reads it and campaigns, all from
+ * one poll loop. The directories are those of the journal and of the election. The ids count up from NUMBER * 1000000.
+ * It prints these lines, with times in nanoseconds of the host's monotonic clock:
  *
  *   applied ID INDEX                            the update has succeeded, and is at this index of the journal
  *   refused ID                                  the update was not applied
@@ -17,9 +18,12 @@
 
 #define ENTRIES_MAX 4000000
 #define WINDOW 16
+/* With directories, updates are padded to this size, so that the faults also hit compactions of the log. */
+#define PADDED_BYTES 16384
 
 static struct { uint32_t count, ids[ENTRIES_MAX]; } journal;
 static evensong_replica_handle_t handle, election;
+static size_t update_len = sizeof(uint32_t);
 static int outstanding;
 /* The length that the journal is known to have reached. */
 static uint32_t acknowledged;
@@ -33,9 +37,9 @@ static size_t journal_bytes(void)
 static int apply(void *context, const evensong_update_t *update, evensong_buffer_t *result)
 {
 	(void)context;
-	CHECK(update->len == sizeof(uint32_t) && journal.count < ENTRIES_MAX);
+	CHECK(update->len == update_len && journal.count < ENTRIES_MAX);
 	OK(evensong_buffer_append(result, &journal.count, sizeof(journal.count)));
-	memcpy(&journal.ids[journal.count++], update->data, update->len);
+	memcpy(&journal.ids[journal.count++], update->data, sizeof(uint32_t));
 	return 0;
 }
 
@@ -119,8 +123,12 @@ static void survive(cs_error_t error)
 
 static void submit(uint32_t *next)
 {
-	for (int i = 0; i < 4 && outstanding < WINDOW; i++, outstanding++, ++*next)
-		survive(evensong_replica_submit(handle, next, sizeof(*next), on_update, (void *)(uintptr_t)*next));
+	static char update[PADDED_BYTES];
+
+	for (int i = 0; i < 4 && outstanding < WINDOW; i++, outstanding++, ++*next) {
+		memcpy(update, next, sizeof(*next));
+		survive(evensong_replica_submit(handle, update, update_len, on_update, (void *)(uintptr_t)*next));
+	}
 	if (outstanding < WINDOW) {
 		survive(evensong_replica_submit_read(handle, check_length, on_read, (void *)(uintptr_t)acknowledged));
 		outstanding++;
@@ -141,7 +149,12 @@ int main(int argc, char **argv)
 	int is_writing = 1, is_idle = 0;
 	char input;
 
-	CHECK(argc == 2);
+	CHECK(argc == 2 || argc == 4);
+	if (argc == 4) {
+		options.directory = argv[2];
+		rules.directory = argv[3];
+		update_len = PADDED_BYTES;
+	}
 	uint32_t next = (uint32_t)atoi(argv[1]) * 1000000;
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	OK(evensong_replica_initialize(&handle, "journal", &options));

@@ -2,11 +2,12 @@
 //! sanitizers.
 
 use c_tests::checker::{expect_clean, Checker};
-use c_tests::lab::Lab;
+use c_tests::lab::{Engine, Lab};
 use c_tests::{stage, Daemon, Program, Running};
 use evensong_client::{Election, ElectionOptions, OnLoss};
 
-use crate::{ask, build, cluster, on, TIMEOUT};
+use crate::store::Directories;
+use crate::{ask, build, cluster, on, ALL, TIMEOUT};
 
 const TABLE: &str = "../../examples/table.c";
 const LEADER: &str = "../../examples/leader.c";
@@ -48,6 +49,30 @@ fn the_table_survives_a_crash_and_a_split() {
 }
 
 #[test]
+fn the_table_keeps_its_rows_in_directories_when_all_nodes_crash() {
+    let Some(lab) = cluster() else { return };
+    let directories = Directories::new();
+    let start = |node: usize| {
+        let mut table = lab.node(node).client(build(TABLE, false)).arg(directories.of(node)).timeout(TIMEOUT).spawn();
+        assert!(table.line().is_some(), "{}", table.stderr_text());
+        table
+    };
+    let mut tables = ALL.map(start);
+    reaches(&lab, &mut tables[0], "colour", "(none)");
+    assert_eq!(ask(&mut tables[0], "colour red"), "added");
+    for node in lab.nodes() {
+        node.kill();
+    }
+    drop(tables);
+
+    lab.start(&[2, 3], Engine::Evensong);
+    lab.wait_for_ring(&[2, 3]);
+    let [mut second, _third] = [2, 3].map(start);
+    reaches(&lab, &mut second, "colour", "red");
+    assert_eq!(second.finish().expect_success().stderr, "");
+}
+
+#[test]
 fn a_c_leader_is_seen_by_a_rust_candidate_and_replaced_when_it_ends() {
     let Some(lab) = cluster() else { return };
     let options = ElectionOptions::new(|_| OnLoss::Continue).timeout(TIMEOUT);
@@ -66,15 +91,19 @@ fn a_c_leader_is_seen_by_a_rust_candidate_and_replaced_when_it_ends() {
     assert!(shown_token(second.expect_line("I lead")) > earlier);
 }
 
-/// Runs the table twice on one file, and then the leader, as `client` prepares them.
+/// Runs the table twice on one directory, and then the leader, as `client` prepares them.
 fn run_both(client: impl Fn(&Daemon, &str) -> Program) {
     let daemon = Daemon::start();
     let program = |name| client(&daemon, name).timeout(2 * TIMEOUT);
-    for (value, answer, note) in [("(none)", "added", "initial state"), ("dark red", "replaced", "have restarted")] {
+    for (value, answer, note) in [("(none)", "added", Some("initial state")), ("dark red", "replaced", None)] {
         let mut table = program(TABLE).arg(daemon.dir().join("table")).spawn();
         assert!(table.line().is_some(), "{}", table.stderr_text());
         assert_eq!([ask(&mut table, "colour"), ask(&mut table, "colour dark red")], [value, answer]);
-        assert!(expect_clean(&table.finish()).stderr.contains(note));
+        let notes = expect_clean(&table.finish()).stderr.clone();
+        match note {
+            Some(words) => assert!(notes.contains(words), "{notes}"),
+            None => assert_eq!(notes, ""),
+        }
     }
     let mut leader = program(LEADER).spawn();
     leader.expect_line("I lead");
@@ -88,7 +117,7 @@ fn both_are_clean(checker: Checker) {
 }
 
 #[test]
-fn both_work_as_static_programs_and_the_table_resumes_from_its_file() {
+fn both_work_as_static_programs_and_the_table_resumes_from_its_directory() {
     run_both(|daemon, name| daemon.client(&build(name, true)));
 }
 

@@ -1,4 +1,5 @@
-//! Runs `c/replica/journal.c` on three nodes through faults, each of one node, and checks all that it has printed.
+//! Runs `c/replica/journal.c` on three nodes through faults, and checks all that it has printed. Each fault hits one
+//! node, except for the power failures that a group with directories must also survive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,9 +9,9 @@ use c_tests::lab::Lab;
 use c_tests::Running;
 use nix::sys::signal::Signal;
 
-use crate::{ask, build, cluster, TIMEOUT};
+use crate::disk::{Disks, MOUNT_POINT};
+use crate::{ask, build, cluster, numbers, ALL, TIMEOUT};
 
-const ALL: [usize; 3] = [1, 2, 3];
 /// `EVENSONG_LOSS_KIND_STARTS_EMPTY`
 const STARTS_EMPTY: u64 = 1;
 
@@ -22,6 +23,8 @@ enum Fault {
     ProgramPause,
     Split,
     Restart,
+    /// All nodes lose power, and the victim returns only after the others have gone on.
+    PowerFailure,
 }
 
 /// A successful campaign.
@@ -92,13 +95,10 @@ impl Record {
     }
 }
 
-/// The numbers after the first word.
-fn numbers(line: &str) -> Vec<u64> {
-    line.split(' ').skip(1).map(|word| word.parse().unwrap_or_else(|_| panic!("{line:?}"))).collect()
-}
-
 struct Run<'a> {
     lab: &'a Lab,
+    /// `None` if the programs keep their state in memory.
+    disks: Option<Disks<'a>>,
     programs: BTreeMap<usize, Running>,
     starts: usize,
     record: Record,
@@ -107,7 +107,10 @@ struct Run<'a> {
 impl Run<'_> {
     fn start(&mut self, node: usize) {
         self.starts += 1;
-        let program = self.lab.node(node).client(build("replica/journal.c", false)).arg(self.starts.to_string());
+        let mut program = self.lab.node(node).client(build("replica/journal.c", false)).arg(self.starts.to_string());
+        if self.disks.is_some() {
+            program = program.arg(format!("{MOUNT_POINT}/journal")).arg(format!("{MOUNT_POINT}/editor"));
+        }
         self.programs.insert(node, program.timeout(60 * TIMEOUT).spawn());
     }
 
@@ -144,6 +147,18 @@ impl Run<'_> {
         assert!(self.programs.get_mut(&node).is_some_and(|program| program.signal(signal)));
     }
 
+    /// Cuts the power of all nodes while they update, and starts these again.
+    fn cut_power(&mut self, returning: &[usize]) {
+        self.disks.as_ref().expect("disks").cut_power();
+        for node in ALL {
+            self.end(node);
+        }
+        self.disks.as_ref().expect("disks").restore_power(returning);
+        for node in returning {
+            self.start(*node);
+        }
+    }
+
     fn suffer(&mut self, fault: Fault, victim: usize) {
         let (node, others) = (self.lab.node(victim), Vec::from_iter(ALL.into_iter().filter(|node| *node != victim)));
         match fault {
@@ -153,6 +168,7 @@ impl Run<'_> {
             Fault::ProgramPause => self.signal(victim, Signal::SIGSTOP),
             Fault::Split => self.lab.split(&[&[victim], &others]),
             Fault::Restart => _ = node.stop(),
+            Fault::PowerFailure => self.cut_power(&others),
         }
         if !matches!(fault, Fault::ProgramCrash | Fault::ProgramPause) {
             self.lab.wait_for_ring(&others);
@@ -163,6 +179,10 @@ impl Run<'_> {
                 let ended = self.programs.get_mut(&victim).and_then(|program| program.wait_within(TIMEOUT));
                 assert_eq!(ended.and_then(|status| status.code()), Some(3));
                 self.end(victim);
+                node.restart();
+                self.start(victim);
+            }
+            Fault::PowerFailure => {
                 node.restart();
                 self.start(victim);
             }
@@ -188,21 +208,26 @@ impl Run<'_> {
     }
 }
 
-fn survives(faults: usize) {
+/// `count` faults, which are each kind of fault of one node in turn.
+fn faults_of_one_node(count: usize) -> Vec<Fault> {
     use Fault::{DaemonCrash, HostPause, ProgramCrash, ProgramPause, Restart, Split};
 
-    let Some(lab) = cluster() else { return };
-    let (mut run, mut dice) =
-        (Run { lab: &lab, programs: BTreeMap::new(), starts: 0, record: Record::default() }, Dice(seed(1)));
+    [DaemonCrash, ProgramPause, Split, ProgramCrash, HostPause, Restart].into_iter().cycle().take(count).collect()
+}
+
+fn survives(lab: &Lab, disks: Option<Disks>, faults: &[Fault]) {
+    /// The first faults, which include each kind, hit the leader. A later one hits any node.
+    const FAULTS_OF_THE_LEADER: usize = 7;
+
+    let mut run = Run { lab, disks, programs: BTreeMap::new(), starts: 0, record: Record::default() };
+    let mut dice = Dice(seed(1));
     ALL.into_iter().for_each(|node| run.start(node));
     run.await_service(&ALL);
     assert!(std::mem::take(&mut run.record.losses).iter().all(|kind| *kind == STARTS_EMPTY));
-    let kinds = [DaemonCrash, ProgramPause, Split, ProgramCrash, HostPause, Restart];
     let mut depositions = 0;
-    for fault in kinds.into_iter().cycle().take(faults) {
-        // The first fault of each kind hits the leader, and a later one any node.
+    for fault in faults.iter().copied() {
         let leader = run.record.campaigns.iter().max_by_key(|campaign| campaign.token).expect("a leader").leader;
-        let victim = if depositions < kinds.len() { leader } else { *dice.of(&ALL) };
+        let victim = if depositions < FAULTS_OF_THE_LEADER { leader } else { *dice.of(&ALL) };
         println!("{fault:?} on node {victim}");
         run.suffer(fault, victim);
         depositions += usize::from(victim == leader);
@@ -218,11 +243,41 @@ fn survives(faults: usize) {
 
 #[test]
 fn no_update_is_lost_or_repeated_and_tokens_grow_through_each_kind_of_fault() {
-    survives(6);
+    let Some(lab) = cluster() else { return };
+    survives(&lab, None, &faults_of_one_node(6));
 }
 
 #[test]
 #[ignore = "takes minutes: make test-replica"]
 fn no_update_is_lost_or_repeated_and_tokens_grow_through_50_faults() {
-    survives(50);
+    let Some(lab) = cluster() else { return };
+    survives(&lab, None, &faults_of_one_node(50));
+}
+
+/// Runs `rounds` times through four faults of one node and a power failure.
+fn survives_with_directories(rounds: usize) {
+    let Some(lab) = cluster() else { return };
+    let Some(disks) = Disks::new(&lab) else { return };
+    let mut faults = Vec::new();
+    for four in faults_of_one_node(4 * rounds).chunks(4) {
+        faults.extend_from_slice(four);
+        faults.push(Fault::PowerFailure);
+    }
+    survives(&lab, Some(disks), &faults);
+    for node in lab.nodes() {
+        let files = node.shell(&format!("ls {MOUNT_POINT}/journal"));
+        assert!(!files.contains("damaged"), "a fault was mistaken for damage: {files}");
+        assert!(!files.contains("log-0000000000000001"), "the log was never compacted: {files}");
+    }
+}
+
+#[test]
+fn directories_lose_no_update_and_tokens_grow_through_each_kind_of_fault() {
+    survives_with_directories(2);
+}
+
+#[test]
+#[ignore = "takes minutes: make test-replica"]
+fn directories_lose_no_update_and_tokens_grow_through_50_faults_with_10_power_failures() {
+    survives_with_directories(10);
 }

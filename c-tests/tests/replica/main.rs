@@ -3,9 +3,15 @@
 
 mod calls;
 mod descriptor;
+mod directories;
+mod disk;
 mod examples;
 mod faults;
+mod large;
+mod restarts;
+mod store;
 mod transfer;
+mod waits;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,6 +21,8 @@ use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{stage, Program, Running};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// The nodes of `cluster`.
+const ALL: [usize; 3] = [1, 2, 3];
 
 /// Compiles a file below `c-tests/c` with only the flags of pkg-config, as a shared or a fully static program.
 fn build(name: &str, is_static: bool) -> PathBuf {
@@ -44,4 +52,9 @@ fn on(lab: &Lab, node: usize) -> evensong_client::Daemon {
 fn ask(program: &mut Running, line: &str) -> String {
     program.say(line);
     program.line().unwrap_or_else(|| panic!("no answer to {line:?}: {}", program.stderr_text()))
+}
+
+/// The numbers after the first word.
+fn numbers(line: &str) -> Vec<u64> {
+    line.split(' ').skip(1).map(|word| word.parse().unwrap_or_else(|_| panic!("{line:?}"))).collect()
 }
