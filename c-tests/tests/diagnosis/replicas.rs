@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use c_tests::compile::{compile_as, source};
 use c_tests::{stage, Program, Running};
-use evensong_client::{Daemon, OnLoss, Replica, ReplicaOptions, State};
+use evensong_client::{Daemon, OnLoss, Replica, ReplicaOptions, StateMachine, Update};
 use nix::sys::signal::Signal;
 use serde_json::{json, Value};
 
@@ -16,24 +16,25 @@ use crate::scene::Scene;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A state whose snapshots fail while the flag is set.
+/// A state whose snapshots fail while the flag is set. It keeps that flag when it loads a snapshot, because any replica
+/// that has the state can be asked for the next one.
 #[derive(Default)]
 struct Fragile(Arc<AtomicBool>);
 
-impl State for Fragile {
+impl StateMachine for Fragile {
     type Output = ();
 
-    fn apply(&mut self, _: &[u8]) {}
+    fn execute(&mut self, _: Update<'_>) {}
 
-    fn snapshot(&self) -> io::Result<Vec<u8>> {
+    fn save(&self) -> io::Result<Vec<u8>> {
         if self.0.load(Ordering::Relaxed) {
             return Err(io::Error::other("disk full"));
         }
         Ok(Vec::new())
     }
 
-    fn restore(_: Vec<u8>) -> io::Result<Fragile> {
-        Ok(Fragile::default())
+    fn load(&mut self, _: Vec<u8>) -> io::Result<()> {
+        Ok(())
     }
 }
 
