@@ -15,6 +15,7 @@ use c_tests::expected::{self, Kind};
 use c_tests::lab::{Config, Engine, Group, Lab};
 use c_tests::{stage, Program, Running, Setup};
 use evensong_client::{Daemon, Error, OnLoss, Replica, ReplicaOptions, State};
+use evensong_types::cs_error_t;
 use nix::sys::signal::Signal;
 
 use Build::{Current, Release};
@@ -470,6 +471,102 @@ fn replicas_of_the_release_move_to_directories_one_by_one_once_their_daemons_are
         assert_eq!(replica.wait_until_ready(timeout), Ok(()));
         assert_eq!((replica.read(|counter| counter.0), replica.status().loss), (Ok(sum), None));
     }
+}
+
+/// Compiles a C program of libevensong_replica with the source, header and library of `build`.
+fn replica_program(build: Build, path: &str) -> PathBuf {
+    let tree = if matches!(build, Release) { release_tree() } else { stage::root() };
+    let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&tree);
+    compile_as(&tree.join(path), &format!("upgrade/{hash:x}/replica"), |cc| {
+        Against::Staged.arguments(&build.usr(), cc);
+        cc.arg("-levensong_replica");
+    })
+}
+
+fn has_replica_library() -> bool {
+    let has_library = release_tree().join("ffi/replica").exists();
+    if !has_library {
+        c_tests::note("this release has no libevensong_replica: it was added in 0.6.0");
+    }
+    has_library
+}
+
+/// Two scenes are left out. `structures` sets the field after the release's last one to an invalid value, and `signals`
+/// expects what was a fault of 0.6.0: that the library's threads block `SIGSEGV`.
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn old_c_replicas_run_on_the_current_library() {
+    const SCENES: &str = "results arguments stale forks callbacks failed_apply saved polling finalizing elections";
+    if !has_replica_library() {
+        return;
+    }
+    let program = replica_program(Release, "c-tests/c/replica/calls.c");
+    for scene in SCENES.split(' ') {
+        Setup::default().start().client(&program).arg(scene).run().expect_success();
+    }
+}
+
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn a_replica_needs_a_current_daemon_only_if_it_has_a_directory() {
+    if !has_replica_library() {
+        return;
+    }
+    if release_tree().join("ipc/client/src/replica/disk").exists() {
+        return c_tests::note("this release's daemon supports directories");
+    }
+    let daemon = Setup::default().executable(Release.daemon()).start();
+    let answer = |program: Program| {
+        let mut store = program.spawn();
+        store.expect_line("started");
+        store.say("ready");
+        store.line().expect("an answer")
+    };
+    let store = || daemon.client(&replica_program(Current, "c-tests/c/replica/store.c"));
+    assert_eq!(answer(store()), "ok");
+    let refusal = answer(store().arg("-d").arg(daemon.dir().join("store")));
+    assert!(refusal.starts_with(&format!("error {} ", cs_error_t::CS_ERR_VERSION as u32)), "{refusal}");
+}
+
+/// The table of the release runs on the release's library, and the current one has a directory.
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn old_c_replicas_move_to_directories_one_by_one() {
+    if !has_replica_library() {
+        return;
+    }
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config());
+    lab.form(&[Engine::Evensong; 3]);
+    let run = |node: usize, build: Build| {
+        let mut table = lab.node(node).client(replica_program(build, "examples/table.c"));
+        if matches!(build, Current) {
+            table = table.arg("/run/table");
+        }
+        let table = table.env("LD_LIBRARY_PATH", build.usr().join("lib"));
+        let mut table = table.timeout(Duration::from_secs(600)).spawn();
+        assert!(table.line().is_some(), "{}", table.stderr_text());
+        table
+    };
+    let ask = |table: &mut Running, line: &str| {
+        table.say(line);
+        table.line().unwrap_or_else(|| panic!("no answer: {}", table.stderr_text()))
+    };
+    let mut tables = [1, 2, 3].map(|node| run(node, Release));
+    lab.wait_until("the group starts", || ask(&mut tables[2], "step") == "(none)");
+    assert_eq!(ask(&mut tables[2], "step 0"), "added");
+    for node in 1..=3 {
+        tables[node - 1].kill();
+        tables[node - 1] = run(node, Current);
+        for table in &mut tables {
+            lab.wait_until("the last step", || ask(table, "step") == (node - 1).to_string());
+        }
+        assert_eq!(ask(&mut tables[node - 1], &format!("step {node}")), "replaced");
+    }
+    drop(tables);
+    let [mut first, _second] = [1, 2].map(|node| run(node, Current));
+    lab.wait_until("the last step", || ask(&mut first, "step") == "3");
+    assert_eq!(first.finish().expect_success().stderr, "");
 }
 
 /// Waits for a candidate to name a leader with a token above `previous`. Returns that token, and whether the candidate
