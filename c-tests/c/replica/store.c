@@ -42,6 +42,8 @@ static atomic_uint losses;
 /* The most anonymous memory at the end of a snapshot or restore callback, when a second copy would be complete. */
 static atomic_long anonymous_kib;
 static _Atomic uint64_t restored_at, ready_at;
+/* How long the last snapshot callback has taken. */
+static _Atomic uint64_t snapshot_time;
 static char freeze_file[256];
 static pthread_t writer;
 static uint64_t writes, longest_write;
@@ -90,6 +92,8 @@ static int apply(void *context, const evensong_update_t *update, evensong_buffer
 
 static int snapshot(void *context, evensong_buffer_t *out)
 {
+	uint64_t start = cs_timestamp_get();
+
 	(void)context;
 	snapshots++;
 	if (must_freeze && !unlink(freeze_file))
@@ -100,6 +104,7 @@ static int snapshot(void *context, evensong_buffer_t *out)
 	for (size_t at = 0; at < ballast_len; at += PAGE)
 		evensong_buffer_append(out, ballast + at, page_len(at));
 	measure_memory();
+	snapshot_time = cs_timestamp_get() - start;
 	return 0;
 }
 
@@ -179,6 +184,7 @@ static void print_status(void)
 	printf("error=%d\twaiting=%u\tmembers=%zu\ttext=%s\t", status.error, status.waiting, status.member_count, status.text);
 	printf("directory=%u\tis_durable=%u\tdamage=%s\t", status.directory, status.is_durable, status.damage);
 	printf("losses=%u\tsnapshots=%d\trestores=%d\tanonymous_kib=%ld\t", losses, snapshots, restores, anonymous_kib);
+	printf("snapshot_us=%" PRIu64 "\t", snapshot_time / 1000);
 	printf("restored_at_us=%" PRIu64 "\tready_at_us=%" PRIu64 "\n", restored_at / 1000, ready_at / 1000);
 }
 

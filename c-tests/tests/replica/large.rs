@@ -90,6 +90,9 @@ fn updates_continue_while_400_mb_are_compacted_without_a_second_copy_in_memory()
     }
     let (writes, longest) = stores[0].rest();
     println!("the longest of {writes} writes of 200 kB, through a compaction on each node, took {longest:?}");
+    // A replica applies nothing while its own snapshot callback runs, so a write can wait that long.
+    let callback = Duration::from_micros(stores[0].number("snapshot_us"));
+    println!("the writer's own snapshot callback took {callback:?}");
 
     for (node, store) in ALL.into_iter().zip(&mut stores) {
         let anonymous_kib = store.number("anonymous_kib");
