@@ -21,7 +21,7 @@ CAMPAIGN_SEEDS   ?=
 CAMPAIGN_SECONDS ?= $(if $(CAMPAIGN_SEEDS),,600)
 CAMPAIGN_STATE   ?= target/campaign.json
 
-.PHONY: campaign sim sim-check sim-contract sim-failover sim-relay sim-large sim-replica sim-hashes mutations quorum-search
+.PHONY: campaign sim sim-check sim-contract sim-failover sim-relay sim-safe sim-large sim-replica sim-hashes mutations quorum-search
 
 help-all::
 	@echo
@@ -33,6 +33,7 @@ help-all::
 	@echo '  make sim-contract  the membership contract: the searches, more seeds of the scenarios, and the explorer'
 	@echo '  make sim-failover  50,000 simulated clusters with one bad node'
 	@echo '  make sim-relay     20,000 simulated clusters that relay bulk data under faults'
+	@echo '  make sim-safe      10,000 simulated clusters with safe messages, whose acknowledgements are lost or late'
 	@echo '  make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
 	@echo '  make sim-replica   20,000 new seeds of replicated state, with power failures and disk faults'
 	@echo '  make sim-hashes    a hash of 200 simulated runs per profile, which a pure restructuring keeps'
@@ -67,6 +68,9 @@ sim-failover:
 
 sim-relay:
 	$(SIM) --profile relay --seeds $(call seeds,20000) --keep-going
+
+sim-safe:
+	$(SIM) --safe --seeds $(call seeds,10000) --keep-going
 
 sim-large:
 	$(CARGO) test --profile plain -p evensong-sim --test scripted -- --ignored large:: relay::

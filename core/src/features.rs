@@ -15,6 +15,8 @@ pub struct RingFeatures {
     pub sender_hold: bool,
     /// Whether the token may travel ahead of a visit's frames, and a visit may use the whole window on a long path.
     pub overlap: bool,
+    /// Whether members acknowledge safe frames directly.
+    pub acknowledgements: bool,
     /// Whether some other member obeys backpressure messages.
     pub peer_obeys_backpressure: bool,
     /// Whether some other member ignores backpressure messages, as corosync does.

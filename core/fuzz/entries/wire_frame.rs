@@ -5,6 +5,7 @@
 
 use evensong_core::pack::{check_mcast, Assembler, ASSEMBLY_MAX};
 use evensong_core::service::{cpg, evs};
+use evensong_core::wire::acknowledgement::{is_acknowledgement, Acknowledgement};
 use evensong_core::wire::bundle;
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER};
@@ -62,6 +63,7 @@ fn fuzz_frame(data: &[u8]) -> bool {
         FrameType::HoldCancel if bundle::is_bundle(data) => {
             return bundle::decode(&data.to_vec().into(), order).is_some()
         }
+        FrameType::HoldCancel if is_acknowledgement(data) => return Acknowledgement::decode(data).is_ok(),
         FrameType::HoldCancel => return frame::decode_hold_cancel(data, order).is_ok(),
     }
     true

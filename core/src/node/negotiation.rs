@@ -9,7 +9,7 @@ use evensong_proto::ids::{NodeId, RingId};
 use crate::features::RingFeatures;
 use crate::output::{Salt, SessionStep};
 use crate::service::capability::{
-    Capability, BACKPRESSURE, COMPACT_CPG, CONGESTION_CONTROL, OVERLAP, RELAY, SENDER_HOLD,
+    Capability, ACKNOWLEDGEMENTS, BACKPRESSURE, COMPACT_CPG, CONGESTION_CONTROL, OVERLAP, RELAY, SENDER_HOLD,
 };
 
 /// Collects the members' announcements during service synchronization.
@@ -91,6 +91,7 @@ impl Negotiation {
             relay: self.members.len() > 2 && self.members.iter().all(|node| self.supports(*node, RELAY)),
             sender_hold: self.members.iter().all(|node| self.supports(*node, SENDER_HOLD)),
             overlap: self.members.iter().all(|node| self.supports(*node, OVERLAP)),
+            acknowledgements: self.members.iter().all(|node| self.supports(*node, ACKNOWLEDGEMENTS)),
             peer_obeys_backpressure: peers().any(|node| self.supports(*node, BACKPRESSURE)),
             peer_ignores_backpressure: peers().any(|node| !self.supports(*node, BACKPRESSURE)),
         };

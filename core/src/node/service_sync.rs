@@ -262,6 +262,7 @@ pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
             | capability::COMPACT_CPG
             | capability::SENDER_HOLD
             | capability::OVERLAP
+            | capability::ACKNOWLEDGEMENTS
             | if relays { capability::RELAY } else { 0 }
             | if has_planned { capability::PLANNED_RING } else { 0 },
         ring: shared.negotiation.ring(),

@@ -98,6 +98,7 @@ impl Env {
         self.features.relay = false;
         self.features.sender_hold = false;
         self.features.overlap = false;
+        self.features.acknowledgements = false;
     }
 
     /// Adapts the timers to the terms of a leased ring, whose token must return in time to renew the leases. Returns

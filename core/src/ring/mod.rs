@@ -1,10 +1,10 @@
 //! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers
 //! and rules of corosync 3.1. `docs/reference/TOTEM-DIFFERENCES.md` lists the differences from both.
 //!
-//! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. This file routes frames,
-//! timers and messages, and `visit` routes the regular token. A *visit* is one stay of the token at a node. `hold`
-//! explains when the token is held or resting, `deferral` when it is throttled, and `send_policy` explains light and
-//! heavy senders. `visit` defines the terms of ordering, such as *aru* and *stable*.
+//! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. This file routes
+//! frames, timers and messages, and `visit` routes the regular token. A *visit* is one stay of the token at a node.
+//! `hold` explains when the token is held or resting, `deferral` when it is throttled, and `send_policy` explains light
+//! and heavy senders. `visit` defines the terms of ordering, such as *aru* and *stable*.
 //!
 //! Messages are opaque: values of type `M` on a ring of one, where they never leave the node, and bytes otherwise.
 
@@ -66,6 +66,7 @@ pub use crate::stats::RingCounters;
 use crate::stats::WindowStats;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
+use crate::wire::acknowledgement::{is_acknowledgement, Acknowledgement};
 use crate::wire::bundle;
 use crate::wire::commit::CommitToken;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY, RELAYED};
@@ -282,6 +283,7 @@ impl<M> Ring<M> {
             }
             at += 1;
         }
+        self.ordering.send_acknowledgements(self.membership.view().ring, &self.env, outputs);
     }
 
     /// Passes one received frame to the part that owns it. Membership decodes joins, merge-detects and statuses, and
@@ -353,12 +355,15 @@ impl<M> Ring<M> {
         }
     }
 
-    /// Evensong's own frames, bundles and statuses, have the type of a hold cancel, so that corosync ignores them.
+    /// Evensong's own frames have the type of a hold cancel, so that corosync ignores bundles and statuses.
     fn on_cancel_or_extension(&mut self, bytes: &Bytes, order: Order, outputs: &mut Outputs) -> Result<(), Malformed> {
         if bundle::is_bundle(bytes) {
             for frame in bundle::decode(bytes, order).ok_or(Malformed)? {
                 self.on_frame(frame, outputs)?;
             }
+        } else if is_acknowledgement(bytes) {
+            let acknowledgement = Acknowledgement::decode(bytes)?;
+            self.ordering.on_acknowledgement(acknowledgement, self.membership.view(), &self.env, outputs);
         } else if is_status(bytes) {
             self.with_membership(outputs, |membership, call| membership.on_status(bytes, call));
         } else {

@@ -19,6 +19,9 @@ pub enum Mutation {
     TwoRotations,
     /// A safe message is delivered only when all members have it.
     SafeWait,
+    /// A safe message is delivered only when every other member has acknowledged it, and not one acknowledgement
+    /// earlier.
+    LastAcknowledgement,
     /// Frames of the old ring are retransmitted in recovery.
     RecoveryCopies,
     /// Recovery ends only after two rotations have shown that all members have all frames.
@@ -90,12 +93,13 @@ impl Mutation {
     /// The rules that the simulator's model of corosync lacks.
     pub const NOT_IN_COROSYNC: [Mutation; 2] = [Mutation::IdleCount, Mutation::CalmGather];
     /// The rules that the self-test disables, one at a time.
-    pub const ALL: [Mutation; 33] = [
+    pub const ALL: [Mutation; 34] = [
         Mutation::RetransmitList,
         Mutation::Asking,
         Mutation::LowerAru,
         Mutation::TwoRotations,
         Mutation::SafeWait,
+        Mutation::LastAcknowledgement,
         Mutation::RecoveryCopies,
         Mutation::InstallWait,
         Mutation::TransitionalFilter,

@@ -5,6 +5,7 @@
 //!
 //! A *visit* is one stay of the token at a node. A frame is *stable* once all members are known to have it.
 
+mod acknowledgements;
 mod forwarder;
 mod reassembler;
 mod recovery;
@@ -17,6 +18,7 @@ use bytes::Bytes;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
+use self::acknowledgements::Acknowledgements;
 use self::forwarder::Forwarder;
 pub use self::reassembler::Delivery;
 use self::reassembler::Reassembler;
@@ -27,15 +29,16 @@ use super::congestion::{Loss, Sent, DELAY_TARGET};
 use super::env::{send, successor, Env, Outputs, View, ALL};
 use super::mutation::Mutation;
 use super::notices::Evidence;
-use super::outbox::Outbox;
+use super::outbox::{Outbox, Proof};
 use super::overlap::{Frames, TokenPosition};
 use crate::pack::Packed;
 use crate::run::Run;
 use crate::seq::Seq;
 use crate::stats::RingCounters;
 use crate::time::Span;
+use crate::wire::acknowledgement::{Acknowledgement, Holders};
 use crate::wire::commit::CommitEntry;
-use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, RECOVERY, RELAYED, SAFE};
+use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, RECOVERY, RELAYED, SAFE_MARKED};
 use crate::wire::token::{Token, RTR_MAX};
 
 /// The maximum number of missing frames that are tracked at a time.
@@ -93,6 +96,7 @@ pub struct Ordering<M> {
     retransmitted: Vec<Seq>,
     /// The first frame that some member misses, if this node sent it and another member has retransmitted it.
     repaired: Option<Seq>,
+    acknowledgements: Acknowledgements,
     /// The number of frames that this node has originated on any ring.
     originated: u32,
     pub forwarder: Forwarder,
@@ -111,6 +115,7 @@ impl<M> Ordering<M> {
             request_after: env.config.miss_count_const,
             retransmitted: Vec::new(),
             repaired: None,
+            acknowledgements: Acknowledgements::default(),
             originated: 0,
             forwarder: Forwarder::default(),
             pending: VecDeque::new(),
@@ -151,8 +156,54 @@ impl<M> Ordering<M> {
         if !is_new {
             return;
         }
+        if mcast.guarantee == SAFE_MARKED && view.operational {
+            self.acknowledgements.on_request(mcast.from, mcast.seq);
+        }
         if let Some((to, frame)) = relayed {
             self.forwarder.push(to, frame.into(), env, outputs);
+        }
+    }
+
+    /// Acknowledges the marked frames up to which this node now has all frames. Call it after each batch of frames.
+    #[inline]
+    pub fn send_acknowledgements(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
+        if !self.acknowledgements.owes_any() {
+            return;
+        }
+        self.acknowledgements.answer(self.window.my_aru(), |to, seq| {
+            let answer = Acknowledgement { from: env.me, ring, holders: Holders::Sender, seq };
+            send(outputs, to, Bytes::from(answer.encode()));
+        });
+    }
+
+    /// Handles another member's acknowledgement.
+    pub fn on_acknowledgement(&mut self, received: Acknowledgement, view: View<'_>, env: &Env, outputs: &mut Outputs) {
+        let Acknowledgement { from, ring, holders, mut seq } = received;
+        // Once the ring has ended, this node may have told the others how far it delivers in that ring.
+        let is_current = view.operational && ring == view.ring;
+        if !is_current || from == env.me || !view.members.contains(&from) {
+            return;
+        }
+        if holders == Holders::Sender {
+            let mut peers = view.members.len() - 1;
+            if !env.rules.on(Mutation::LastAcknowledgement) {
+                peers -= 1;
+            }
+            let Some(lowest) = self.acknowledgements.on_answer(from, seq, self.window.acknowledged(), peers) else {
+                return;
+            };
+            seq = lowest.earlier(self.window.my_aru());
+        }
+        // This node is one of the members that must have the frames.
+        let is_news = self.window.acknowledged().is_before(seq) && seq.is_up_to(self.window.my_aru());
+        if !is_news {
+            return;
+        }
+        self.window.set_acknowledged(seq);
+        self.acknowledgements.forget_up_to(seq);
+        if holders == Holders::Sender {
+            let result = Acknowledgement { from: env.me, ring, holders: Holders::All, seq };
+            send(outputs, ALL, Bytes::from(result.encode()));
         }
     }
 
@@ -176,7 +227,7 @@ impl<M> Ordering<M> {
         }
         let mcast = Mcast::decode(first, order).ok()?;
         let is_of_peer = mcast.ring == view.ring && mcast.from != env.me && view.members.contains(&mcast.from);
-        let is_plain = [ORDINARY, RELAYED].contains(&mcast.encapsulated) && mcast.guarantee != SAFE;
+        let is_plain = [ORDINARY, RELAYED].contains(&mcast.encapsulated) && !mcast.is_safe();
         if !is_of_peer || !is_plain {
             return None;
         }
@@ -302,6 +353,7 @@ impl<M> Ordering<M> {
         let last = std::mem::replace(&mut self.last_aru, aru);
         let stable = if env.rules.on(Mutation::TwoRotations) { aru.earlier(last) } else { aru };
         self.live_mut().set_stable(stable);
+        self.acknowledgements.on_visit(self.window.acknowledged());
         if let Some(recovery) = &mut self.recovery {
             recovery.unwrap_copies(&mut self.window, env);
         }
@@ -400,6 +452,8 @@ impl<M> Ordering<M> {
         env: &Env,
         outputs: &mut Outputs,
     ) -> Sent {
+        let may_ask = to == ALL && env.features.acknowledgements && self.acknowledgements.may_ask();
+        let proof = if may_ask { Proof::Acknowledgements } else { Proof::Token };
         let mut sent = Sent::default();
         while sent.frames < limit.frames && (sent.frames == 0 || sent.bytes < limit.bytes) {
             let encapsulated = if to == ALL { ORDINARY } else { RELAYED };
@@ -408,8 +462,12 @@ impl<M> Ordering<M> {
                 let Some(copy) = recovery.next_copy(header) else { break };
                 (Content::Copy(copy.clone()), copy.into(), false)
             } else {
-                let Some((run, safe)) = outbox.pop(header, (limit.frames - sent.frames) as usize, env) else { break };
-                (Content::Frames(run.clone()), run, safe)
+                let most = (limit.frames - sent.frames) as usize;
+                let Some((run, header)) = outbox.pop(header, most, proof, env) else { break };
+                if header.guarantee == SAFE_MARKED {
+                    self.acknowledgements.on_asked(header.seq);
+                }
+                (Content::Frames(run.clone()), run, header.is_safe())
             };
             let frames = run.len() as u32;
             sent.frames += frames;
@@ -429,13 +487,15 @@ impl<M> Ordering<M> {
         Mcast { encapsulated: ORDINARY, from: env.me, seq, sent: self.originated, ring, guarantee: 0 }
     }
 
-    /// Whether no member misses a frame, this visit has retransmitted none, and no safe frame awaits delivery here.
+    /// Whether no member misses a frame, this visit has retransmitted none, and no safe frame needs the token.
     pub fn is_settled(&self, token: &Token) -> bool {
         self.retransmitted.is_empty() && token.rtr.is_empty() && token.aru_addr == NodeId(0) && !self.awaits_safe()
     }
 
+    /// Whether a safe frame needs the token to be delivered here, because this node has asked for no acknowledgements.
     pub fn awaits_safe(&self) -> bool {
-        self.window.has_undelivered_safe()
+        let asked = self.acknowledgements.awaited().unwrap_or(self.window.acknowledged());
+        self.window.has_undelivered_safe_after(asked)
     }
 
     /// Another member has retransmitted a frame of this node.
@@ -468,8 +528,10 @@ impl<M> Ordering<M> {
     /// On a ring of one, numbers everything that is queued.
     pub fn number_queued(&mut self, outbox: &mut Outbox, ring: RingId, env: &Env) {
         outbox.flush(usize::MAX);
-        while let Some((run, safe)) = outbox.pop(self.header(self.window.high().next(), ring, env), usize::MAX, env) {
-            self.append(run.len() as u32, safe, Content::Frames(run), env);
+        loop {
+            let first = self.header(self.window.high().next(), ring, env);
+            let Some((run, header)) = outbox.pop(first, usize::MAX, Proof::Token, env) else { break };
+            self.append(run.len() as u32, header.is_safe(), Content::Frames(run), env);
         }
     }
 
@@ -505,6 +567,7 @@ impl<M> Ordering<M> {
     pub fn stop(&mut self, env: &Env) {
         self.recovery = None;
         self.repaired = None;
+        self.acknowledgements = Acknowledgements::default();
         self.last_aru = env.rules.start();
         self.missing.clear();
         self.retransmitted.clear();

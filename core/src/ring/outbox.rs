@@ -8,7 +8,15 @@ use super::env::Env;
 use super::mutation::Mutation;
 use super::queue::{Queue, Waiting};
 use crate::run::Run;
-use crate::wire::frame::{Mcast, MCAST_HEADER, SAFE};
+use crate::wire::frame::{Mcast, MCAST_HEADER, SAFE, SAFE_MARKED};
+
+/// How the members learn that all of them have a safe frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Proof {
+    Token,
+    /// The last safe frame of the queue, or one that ends the visit, asks for acknowledgements.
+    Acknowledgements,
+}
 
 /// The two send queues. They pack messages into *payloads*, each of which is the content of one frame.
 #[derive(Debug)]
@@ -131,19 +139,25 @@ impl Outbox {
         Sent { frames: sync_frames + client_frames, bytes: u64::MAX }
     }
 
-    /// Removes up to `most` frames, and returns them and whether they need safe delivery. `first` is the header of the
-    /// first frame.
-    pub fn pop(&mut self, first: Mcast, most: usize, env: &Env) -> Option<(Run, bool)> {
+    /// Removes up to `most` frames, and returns them and the header of the first, which is `first` with its guarantee.
+    pub fn pop(&mut self, first: Mcast, most: usize, proof: Proof, env: &Env) -> Option<(Run, Mcast)> {
         if let Some(waiting) = self.sync.pop(most) {
-            return Some(into_frames(waiting, first));
+            return Some((into_frames(waiting, first), first));
         }
         if self.syncing && env.rules.on(Mutation::HoldBack) {
             return None;
         }
         let waiting = self.regular.pop(most)?;
-        let (frames, safe) = into_frames(waiting, first);
+        let safe = waiting.safe;
+        let mut header = first;
+        if safe {
+            let is_last = most == 1 || !self.regular.has_safe();
+            let is_marked = is_last && proof == Proof::Acknowledgements;
+            header.guarantee = if is_marked { SAFE_MARKED } else { SAFE };
+        }
+        let frames = into_frames(waiting, header);
         self.regular.sent(&frames, safe);
-        Some((frames, safe))
+        Some((frames, header))
     }
 
     /// Asserts the invariants.
@@ -152,11 +166,9 @@ impl Outbox {
     }
 }
 
-/// Writes the headers in front of the payloads, and returns the frames and whether they need safe delivery.
+/// Writes the headers in front of the payloads.
 #[inline]
-fn into_frames(mut waiting: Waiting, first: Mcast) -> (Run, bool) {
-    let guarantee = if waiting.safe { SAFE } else { 0 };
-    let header = Mcast { guarantee, ..first };
-    header.write_run(waiting.batch.stride, &mut waiting.batch.bytes);
-    (Run::new(waiting.batch.bytes.freeze(), waiting.batch.stride), waiting.safe)
+fn into_frames(mut waiting: Waiting, first: Mcast) -> Run {
+    first.write_run(waiting.batch.stride, &mut waiting.batch.bytes);
+    Run::new(waiting.batch.bytes.freeze(), waiting.batch.stride)
 }

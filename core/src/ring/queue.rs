@@ -231,6 +231,11 @@ impl Queue {
         Some(next)
     }
 
+    /// Whether any complete payload holds safe messages.
+    pub fn has_safe(&self) -> bool {
+        self.waiting.iter().any(|waiting| waiting.safe)
+    }
+
     /// Records that the payloads from `pop` were sent as these frames, so that `restart` can resend a partial message.
     pub fn sent(&mut self, frames: &Run, safe: bool) {
         let step = |at: usize| Self::fragment_info(frames.frame(at));

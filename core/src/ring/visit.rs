@@ -177,8 +177,8 @@ impl<M> Visit<'_, M> {
         Sending { backlog, retransmitted, new_frames: start..end }
     }
 
-    /// Returns the position in `outputs` after all frames so far. An overlapping token overtakes exactly the new frames of its
-    /// visit, so no frame may then stay behind in the forwarder's buffer.
+    /// Returns the position in `outputs` after all frames so far. An overlapping token overtakes exactly the new frames
+    /// of its visit, so no frame may then stay behind in the forwarder's buffer.
     fn flush_and_mark(&mut self, token: &Token, outputs: &mut Outputs) -> usize {
         if token.overlaps {
             self.ordering.forwarder.flush(self.env, outputs);
@@ -297,7 +297,7 @@ impl<M> Visit<'_, M> {
             self.ordering.update_aru(&mut token, self.env);
         }
 
-        // Both a further share of the window and a safe message need another rotation.
+        // Both a further share of the window and a safe message without acknowledgements need another rotation.
         if !self.policy.has_spare_share(self.outbox, self.env) || self.ordering.awaits_safe() {
             afterwards = Afterwards::Forward;
         }

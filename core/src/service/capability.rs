@@ -51,6 +51,8 @@ pub const SENDER_HOLD: u64 = 1 << 13;
 /// Flag: the node measures rotations correctly while the token travels ahead of the frames (see `ring::overlap`),
 /// and lets a visit use the whole window on a long path. It implies [`CONGESTION_CONTROL`].
 pub const OVERLAP: u64 = 1 << 14;
+/// Flag: the node sends and reads [acknowledgements](crate::wire::acknowledgement) of safe frames.
+pub const ACKNOWLEDGEMENTS: u64 = 1 << 15;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use evensong_proto::cursor::{Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId};
 
+use super::acknowledgement::is_acknowledgement;
 use super::frame::{hold_cancel, FrameType, HOLD_CANCEL};
 
 const MAGIC: [u8; 4] = *b"evb1";
@@ -23,9 +24,13 @@ pub fn is_bundle(frame: &[u8]) -> bool {
     frame.get(TYPE_AT) == Some(&(FrameType::HoldCancel as u8)) && frame.get(HOLD_CANCEL..HEADER) == Some(&MAGIC)
 }
 
-/// The frame type under which a frame is counted in the statistics. A bundle counts as a multicast.
+/// The frame type under which a frame is counted in the statistics. A bundle counts as a multicast, and an
+/// acknowledgement is not counted.
 #[inline]
 pub fn counted_type(frame: &[u8]) -> Option<u8> {
+    if is_acknowledgement(frame) {
+        return None;
+    }
     frame.get(TYPE_AT).map(|kind| if is_bundle(frame) { FrameType::Mcast as u8 } else { *kind })
 }
 

@@ -149,6 +149,8 @@ pub const RECOVERY: u8 = 1;
 pub const RELAYED: u8 = 3;
 /// Value of `guarantee` in a frame with safe delivery. For agreed delivery, the value is 0.
 pub const SAFE: u32 = 3;
+/// Value of `guarantee` in a safe frame whose sender asks for an [acknowledgement](super::acknowledgement).
+pub const SAFE_MARKED: u32 = SAFE | 0x100;
 
 /// Prepares a multicast frame for retransmission: replaces [`RELAYED`] with `ORDINARY`, so that its receivers do not
 /// forward it.
@@ -179,6 +181,12 @@ pub struct Mcast {
 }
 
 impl Mcast {
+    /// Whether the frame is delivered only when all members have it.
+    #[inline]
+    pub fn is_safe(&self) -> bool {
+        self.guarantee == SAFE || self.guarantee == SAFE_MARKED
+    }
+
     /// Appends common and multicast header.
     pub fn encode(&self, order: Order, out: &mut Vec<u8>) {
         let encapsulated = self.encapsulated;

@@ -1,5 +1,6 @@
 //! Stateless codecs: Totem frames, service headers and synchronization messages.
 
+pub mod acknowledgement;
 pub mod bundle;
 pub mod commit;
 pub mod frame;

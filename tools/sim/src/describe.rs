@@ -2,6 +2,7 @@
 
 use evensong_core::input::Input;
 use evensong_core::output::Output;
+use evensong_core::wire::acknowledgement::{is_acknowledgement, Acknowledgement};
 use evensong_core::wire::status::{is_status, Body, Status, StatusFrame};
 use evensong_core::wire::token::Token;
 use evensong_proto::cursor::Order;
@@ -55,6 +56,9 @@ pub fn frame(bytes: &[u8]) -> String {
         }
         Some(4) => {
             format!("commit token of {}, token_seq {}, entry {} of {}", ring(17), number(13), number(33), number(37))
+        }
+        Some(5) if is_acknowledgement(bytes) => {
+            Acknowledgement::decode(bytes).map_or("truncated acknowledgement".to_owned(), |it| it.to_string())
         }
         Some(5) if is_status(bytes) => StatusFrame::decode(bytes).map_or("truncated status".to_owned(), status),
         Some(5) if evensong_core::wire::bundle::is_bundle(bytes) => format!("bundle of {length} bytes"),

@@ -45,6 +45,9 @@ struct Args {
     /// Run the profile over knet, with two encrypted links in passive mode (profile `links` chooses its own).
     #[arg(long)]
     knet: bool,
+    /// Make half of the messages safe, and lose, delay and duplicate their acknowledgements.
+    #[arg(long, conflicts_with = "knet")]
+    safe: bool,
     /// Nodes that emulate corosync (default: derived from the seed).
     #[arg(long, value_enum)]
     corosync: Option<Corosync>,
@@ -260,6 +263,9 @@ fn run_seed(args: &Args, seed: u64) -> Done {
     if args.knet && options.knet.is_none() {
         options = over_knet(options, KnetOptions::new(2));
     }
+    if args.safe {
+        options = options.with_safe_messages();
+    }
     options.plain_hosts = args.corosync.map_or(options.plain_hosts, Corosync::hosts);
     options.events_max = args.events.unwrap_or(options.events_max);
     options.wrap = args.wrap.unwrap_or(options.wrap);
@@ -319,6 +325,9 @@ fn print_failure(args: &Args, seed: u64, word: &str, what: &str, report: &Report
     }
     if let Some(profile) = clap::ValueEnum::to_possible_value(&args.profile) {
         command += &format!(" --profile {}", profile.get_name());
+    }
+    if args.safe {
+        command += " --safe";
     }
     if args.knet {
         command += " --knet";

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use evensong_contract::{Packet, Passage, Wire};
 use evensong_core::knet::LINKS_MAX;
 use evensong_core::service::capability;
+use evensong_core::wire::acknowledgement::is_acknowledgement;
 use evensong_core::wire::frame::{FrameHeader, FrameType, MERGE_DETECT};
 use evensong_core::wire::join::Join;
 use evensong_core::wire::service::{GROUP_HEADER, SERVICE_HEADER};
@@ -83,6 +84,10 @@ pub struct Network {
     pub counters: Counters,
     /// The frames that each host has sent, counted once per receiver.
     pub sent_by: Vec<u64>,
+    /// The acknowledgements of safe frames that were sent, once per receiver. Over knet, they are not recognized.
+    pub acknowledgements: u64,
+    /// If set, the behaviour of every direction for those acknowledgements.
+    pub acknowledgement_link: Option<Link>,
     /// The values of `counters.sent` at which to drop a frame, and the time of the first such drop; see `lose_one`.
     lose: (Range<u64>, Option<u64>),
     /// The network faults of a scenario, and when that scenario began.
@@ -94,7 +99,17 @@ impl Network {
     pub fn new(hosts: usize, link: Link, rng: Rng) -> Network {
         let pair = Pair { link, ..Pair::default() };
         let (pairs, sent_by) = (vec![pair; hosts * hosts], vec![0; hosts]);
-        Network { hosts, pairs, rng, counters: Counters::default(), sent_by, lose: (0..0, None), wire: None }
+        Network {
+            hosts,
+            pairs,
+            rng,
+            counters: Counters::default(),
+            sent_by,
+            acknowledgements: 0,
+            acknowledgement_link: None,
+            lose: (0..0, None),
+            wire: None,
+        }
     }
 
     /// Adds the network faults of a scenario that begins `now`.
@@ -184,7 +199,12 @@ impl Network {
             self.counters.cut += 1;
             return;
         }
-        let (link, rng) = (pair.link, &mut self.rng);
+        let mut link = pair.link;
+        if is_acknowledgement(frame) {
+            self.acknowledgements += 1;
+            link = self.acknowledgement_link.unwrap_or(link);
+        }
+        let rng = &mut self.rng;
         pair.sent = pair.sent.wrapping_add(1);
         if loses || link.periodic_loss.is_some_and(|(lost, period)| pair.sent % period < lost) || rng.chance(link.loss)
         {

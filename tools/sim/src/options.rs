@@ -122,6 +122,8 @@ pub struct Options {
     pub always_frame: bool,
     /// The default behaviour of the network between any two hosts.
     pub link: Link,
+    /// If set, the behaviour of the network for the acknowledgements of safe frames.
+    pub acknowledgement_link: Option<Link>,
     /// The knet configuration; `None` if the run does not use the knet engine.
     pub knet: Option<KnetOptions>,
     /// Link capacities and their changes. Links start unlimited.
@@ -301,6 +303,17 @@ impl Options {
         options
     }
 
+    /// Makes half of the random clients' messages safe, and loses, delays and duplicates their acknowledgements. The
+    /// delay carries many of them into a later ring, whose sequence numbers start again.
+    pub fn with_safe_messages(mut self) -> Options {
+        let held_up = 6 * u64::from(self.totem.token.unwrap_or(1000)) * MILLI;
+        self.honour_safe = true;
+        self.load.safe = 500_000;
+        self.acknowledgement_link =
+            Some(Link { loss: 50_000, reorder: 50_000, held_up, duplicate: 300_000, ..self.link });
+        self
+    }
+
     /// The hosts that emulate corosync. A host may be listed twice.
     pub fn corosync_hosts(&self) -> Vec<usize> {
         if self.plain_hosts == Corosync::All.hosts() {
@@ -336,6 +349,7 @@ impl Options {
             honour_safe: true,
             always_frame: false,
             link: Link { delay: 50 * MICRO, ..Link::default() },
+            acknowledgement_link: None,
             knet: None,
             shapes: Vec::new(),
             multicast: false,

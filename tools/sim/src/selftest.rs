@@ -30,6 +30,7 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         // This rule discards the incomplete messages of nodes that have left. Only a ring with corosync nodes needs it,
         // because an evensong node sends a message again from its start if a membership change interrupted it.
         Mutation::ForgetParts => (&[Profile::Plain], None),
+        Mutation::LastAcknowledgement => (&[Profile::Partition, Profile::Lossy], Some(Property::SafeDelivery)),
         Mutation::Congestion => (&[Profile::Congestion], Some(Property::StableMembership)),
         Mutation::FairScheduling => (&[Profile::Congestion], Some(Property::Starvation)),
         Mutation::Backpressure => (&[Profile::Readers], Some(Property::BoundedBacklog)),

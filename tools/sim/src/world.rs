@@ -140,6 +140,7 @@ impl World {
             hosts[host].incapable = true;
         }
         let mut network = Network::new(hosts.len(), options.link, Rng::new(seed, 3));
+        network.acknowledgement_link = options.acknowledgement_link;
         for _ in 0..options.bad_links {
             let (a, b) = (rng.index(hosts.len()), rng.index(hosts.len()));
             network.link_mut(a, b).loss = options.bad_loss;

@@ -3,8 +3,9 @@
 //!
 //! An entry holds consecutive frames of one sender. On a ring of one, it may instead hold a local message for which no
 //! frames were built; such an entry takes as many sequence numbers as the message would need frames. Delivery follows
-//! the sequence numbers and stops at the first gap. It also stops at a safe entry until that entry is *stable*: known
-//! to have reached every member. Delivered entries are retained until they are stable.
+//! the sequence numbers and stops at the first gap. It also stops at a safe entry until that entry is known to have
+//! reached every member, from the token or from acknowledgements. Delivered entries are retained until they are
+//! *stable*, which means that the token has shown that.
 
 use std::collections::VecDeque;
 
@@ -15,7 +16,7 @@ use crate::ring::env::Env;
 use crate::ring::mutation::Mutation;
 use crate::run::Run;
 use crate::seq::Seq;
-use crate::wire::frame::{direct, Mcast, SAFE};
+use crate::wire::frame::{direct, Mcast};
 
 /// The most frames that may be in flight. This is the capacity of the sort queue, and not the congestion window.
 pub const WINDOW: u32 = 16384;
@@ -60,7 +61,7 @@ pub struct Entry<M> {
 impl<M> Entry<M> {
     /// The entry of one received frame.
     pub fn received(mcast: Mcast, content: Content<M>, env: &Env) -> Entry<M> {
-        let safe = mcast.guarantee == SAFE && env.honour_safe && env.rules.on(Mutation::SafeWait);
+        let safe = mcast.is_safe() && env.honour_safe && env.rules.on(Mutation::SafeWait);
         Entry { first: mcast.seq, frames: 1, origin: mcast.from, safe, content }
     }
 
@@ -94,14 +95,24 @@ pub struct Window<M> {
     high: Seq,
     /// All frames up to here were delivered.
     delivered: Seq,
-    /// Every member is known to have all frames up to here.
+    /// The token has shown that every member has all frames up to here.
     stable: Seq,
+    /// The token or acknowledgements have shown that. It is never before `stable`.
+    acknowledged: Seq,
 }
 
 impl<M> Window<M> {
     /// An empty window, whose first frame has the sequence number after `start`.
     pub fn behind(start: Seq) -> Window<M> {
-        Window { entries: VecDeque::new(), kept: 0, my_aru: start, high: start, delivered: start, stable: start }
+        Window {
+            entries: VecDeque::new(),
+            kept: 0,
+            my_aru: start,
+            high: start,
+            delivered: start,
+            stable: start,
+            acknowledged: start,
+        }
     }
 
     /// All frames up to here were received.
@@ -125,10 +136,21 @@ impl<M> Window<M> {
         self.delivered
     }
 
-    /// All frames up to here belong to this ring's regular configuration: they were delivered, or are stable and will
-    /// be delivered.
+    /// All frames up to here belong to this ring's regular configuration: they were delivered, or have reached every
+    /// member and will be delivered.
     pub fn due(&self) -> Seq {
-        self.delivered.later(self.stable)
+        self.delivered.later(self.acknowledged)
+    }
+
+    /// Every member is known to have all frames up to here.
+    pub fn acknowledged(&self) -> Seq {
+        self.acknowledged
+    }
+
+    /// Records that every member has all frames up to `seq`, so that the safe ones can be delivered.
+    #[inline]
+    pub fn set_acknowledged(&mut self, seq: Seq) {
+        self.acknowledged = self.acknowledged.later(seq);
     }
 
     /// Every member has all frames up to here, so none of them will be requested again.
@@ -141,6 +163,7 @@ impl<M> Window<M> {
     pub fn set_stable(&mut self, seq: Seq) {
         if self.stable.is_before(seq) {
             self.stable = seq;
+            self.set_acknowledged(seq);
             if self.kept > 0 {
                 self.release();
             }
@@ -198,6 +221,7 @@ impl<M> Window<M> {
             self.high = last;
             self.delivered = last;
             self.stable = last;
+            self.acknowledged = last;
         }
         empty
     }
@@ -226,9 +250,9 @@ impl<M> Window<M> {
         true
     }
 
-    /// Whether an undelivered safe entry is waiting.
-    pub fn has_undelivered_safe(&self) -> bool {
-        self.entries.iter().skip(self.kept).any(|entry| entry.safe)
+    /// Whether a safe entry after `seq` is waiting for its delivery.
+    pub fn has_undelivered_safe_after(&self, seq: Seq) -> bool {
+        self.entries.iter().skip(self.kept).any(|entry| entry.safe && seq.is_before(entry.last()))
     }
 
     /// The frame with this number, if it is here.
@@ -265,7 +289,7 @@ impl<M> Window<M> {
     /// Asserts the invariants.
     pub fn check(&self) {
         assert!(self.delivered.is_up_to(self.my_aru) && self.my_aru.is_up_to(self.high));
-        assert!(self.kept <= self.entries.len());
+        assert!(self.kept <= self.entries.len() && self.stable.is_up_to(self.acknowledged));
         for (entry, next) in self.entries.iter().zip(self.entries.iter().skip(1)) {
             assert!(entry.last().is_before(next.first));
         }
@@ -290,7 +314,7 @@ impl<M> Window<M> {
         let next = self.entries.get(self.kept)?;
         let last = next.last();
         let follows_gap = next.first != self.delivered.next();
-        let awaits_members = next.safe && !last.is_up_to(self.stable);
+        let awaits_members = next.safe && !last.is_up_to(self.acknowledged);
         if follows_gap || awaits_members {
             return None;
         }

@@ -130,7 +130,7 @@ pub fn note(level: Level, subsystem: Subsystem, text: &str) {
 }
 
 impl Traffic {
-    /// Records a frame. Data messages are only counted.
+    /// Records a frame. Data messages are only counted, and acknowledgements are ignored.
     pub fn note(&mut self, way: Direction, frame: &[u8]) {
         const TOKEN: u8 = FrameType::Token as u8;
         match bundle::counted_type(frame) {
@@ -149,10 +149,11 @@ impl Traffic {
                     push(&mut flight.changes, CHANGES_MAX, (SystemTime::now(), text));
                 }
             }
-            _ => {
+            Some(_) => {
                 self.frames += 1;
                 self.bytes += frame.len() as u64;
             }
+            None => {}
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use evensong_core::debug::Topic;
 use evensong_core::run::Run;
+use evensong_core::wire::acknowledgement::{is_acknowledgement, Acknowledgement};
 use evensong_core::wire::bundle;
 use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast};
 use evensong_core::wire::status::{is_status, Body, StatusFrame};
@@ -42,6 +43,9 @@ fn describe(way: Direction, frame: &[u8]) -> Option<String> {
     let size = frame.len();
     if bundle::is_bundle(frame) {
         return Some(format!("bundle of data frames {peer}: {size} bytes"));
+    }
+    if is_acknowledgement(frame) {
+        return Some(format!("acknowledgement {peer}: {}", Acknowledgement::decode(frame).ok()?));
     }
     if is_status(frame) {
         return Some(describe_status(&peer, StatusFrame::decode(frame).ok()?));

@@ -18,6 +18,7 @@ mod readers;
 mod relay;
 mod replay;
 mod restarts;
+mod safe;
 mod second_faults;
 mod seeds;
 mod tolerance;
