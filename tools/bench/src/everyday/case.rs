@@ -42,6 +42,8 @@ pub enum Pattern {
     Scattered(u32),
     /// Sends this many safe messages per second, and reports the time until the sender receives each.
     Safe(u32),
+    /// Keeps this many safe messages outstanding, and reports messages per second.
+    SafeWindow(usize),
     /// Pauses, sends a message and waits for it, repeatedly.
     Writer,
     /// The same on every node.
@@ -110,6 +112,7 @@ impl Case {
             Pattern::Light(rate) => vec![send(format!("-r {rate} {steady}"))],
             Pattern::LightBesideWriter(rate) => vec![write, light(rate)],
             Pattern::Safe(rate) => vec![send(format!("-a -r {rate} {steady}"))],
+            Pattern::SafeWindow(count) => vec![send(format!("-a -b 0 -w {count} {steady}"))],
             Pattern::Writer => vec![write],
             Pattern::Writers => everywhere(write),
             Pattern::SiteWriters => vec![(self.nodes, write.1.clone()), write],
@@ -152,6 +155,9 @@ impl Case {
                 vec![time(delay), p99, Metric { suffix: ", rate of the writer", ..messages(1e3 / cycle) }]
             }
             Pattern::Safe(_) | Pattern::Request => vec![time(2.0 * delay)],
+            Pattern::SafeWindow(count) => {
+                vec![messages((count as f64 * 1e3 / (2.0 * delay)).min(capacity / self.size as f64))]
+            }
             Pattern::Writer => vec![messages(1e3 / cycle)],
             Pattern::Writers => vec![messages(nodes * 1e3 / (cycle + 2.0 * delay))],
             Pattern::SiteWriters => vec![messages(1e3 / cycle + 1e3 / (cycle + 2.0 * delay))],
@@ -176,7 +182,7 @@ impl Case {
                 let per_message = packets as f64 / (times.len() as f64 + 1.0);
                 vec![ms(times, 50), per_message]
             }
-            Pattern::Sweep(_) => vec![trace.rate(SENDER, 0.0)],
+            Pattern::Sweep(_) | Pattern::SafeWindow(_) => vec![trace.rate(SENDER, 0.0)],
             // The members' joins, which come at the same time, cost about as much as one more message.
             Pattern::Packets(_) => vec![packets as f64 / (trace.messages(SENDER) + 1.0)],
             Pattern::LightBesideWriter(_) => vec![other(50), other(99), writes(SENDER)],

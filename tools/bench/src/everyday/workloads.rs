@@ -100,10 +100,12 @@ pub fn all() -> Vec<Case> {
         evsbench(3, 1.0, 2001, Window(EVSBENCH_WINDOW)).gain(5.0, 10.0),
         evsbench(3, 1.0, 3001, Window(EVSBENCH_WINDOW)).gain(3.0, 8.0),
         Case::new(3, 1.0, "request and answer after idling", Request).pause(300.0).gain(1.0, 2.0),
-        Case::new(3, 1.0, "safe message", Pattern::Safe(50)),
+        // corosync ignores the guarantee, and takes 1.6 ms. The goals are 4.5 and 3 ms.
+        Case::new(3, 1.0, "safe message", Pattern::Safe(50)).gain(0.36, 0.53),
         Case::new(3, 1.0, "light sender at 10 msg/s", Light(10)),
         Case::new(3, 1.0, "light sender at 100 msg/s", Light(100)),
         Case::new(3, 1.0, "light sender beside a serial writer", LightBesideWriter(50)).pause(WORK_MS),
+        Case::new(3, 0.5, "safe messages, ten outstanding", Pattern::SafeWindow(EVSBENCH_WINDOW)).gain(0.75, 1.3),
         Case::new(3, 0.5, "every node sends 20 msg/s at random", Scattered(20)).gain(0.9, 1.0),
         transfer("128 kB after a pause", 128_000).gain(0.95, 2.0),
         transfer("1 MB after a pause", 1_000_000).gain(0.95, 1.8),
@@ -137,6 +139,8 @@ pub fn all() -> Vec<Case> {
         writer(8, 0.25).gain(3.0, 6.0),
         // Corosync's token circles 30 times before the ring is idle, which takes 0.6 s here.
         Case::new(16, 1.0, "request and answer after idling", Request).pause(800.0).gain(1.0, 2.0),
+        Case::new(16, 1.0, "safe message", Pattern::Safe(50)),
+        Case::new(16, 1.0, "safe messages, 1000 outstanding", Pattern::SafeWindow(1000)),
     ]);
     cases
 }
