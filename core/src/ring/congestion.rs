@@ -31,7 +31,9 @@ use crate::time::{Instant, Span};
 
 /// Time that the load may add to a rotation.
 pub const DELAY_TARGET: Span = Span::from_millis(5);
-/// The least such time while a light sender shares the ring with a heavy one.
+/// A path is long if a rotation without load takes more than this.
+pub const LONG_PATH: Span = Span(DELAY_TARGET.0 / 4);
+/// The least delay target while a light sender shares the ring with a heavy one.
 const DELAY_TARGET_SHARED: Span = Span(150_000);
 /// On a short path, a window that is not used for this long falls back to where a transfer starts. It grows back within
 /// milliseconds, because rotations are fast there.

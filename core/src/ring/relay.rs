@@ -16,10 +16,13 @@
 //!
 //! A lull or a new ring only *suspends* relaying that has gained. The first visit that is large enough resumes it.
 //!
+//! On a long path, a first transfer would be over before a trial could begin. So its sender *estimates* the direct rate
+//! from one rotation, and begins a trial with the first visit that gains by that estimate. No wait follows if it fails.
+//!
 //! The choice is a flag in the token. It is the same for all members, because they share one window. All members
 //! measure, so that each knows the direct rate if it becomes a heavy sender later.
 
-use super::congestion::{Rotation, DELAY_TARGET, LARGE_VISIT};
+use super::congestion::{Rotation, DELAY_TARGET, LARGE_VISIT, LONG_PATH};
 use crate::time::{Instant, Span};
 use crate::wire::token::RTR_MAX;
 
@@ -27,6 +30,9 @@ use crate::wire::token::RTR_MAX;
 const SAMPLE_ROTATIONS: u32 = 4;
 /// Relaying ends after this many such rotations. Measuring the direct rate again then costs 1 to 10 % of the rate.
 const RELAY_ROTATIONS: u32 = 64 * SAMPLE_ROTATIONS;
+/// An estimate serves for this many relayed rotations with a large visit, delayed or not. A busy CPU may have caused
+/// it, and on a fast network no sample would ever replace it.
+const ESTIMATED_ROTATIONS: u32 = 4 * SAMPLE_ROTATIONS;
 /// After a pause of the load that is longer than this, relaying is suspended.
 const IDLE: Span = Span::from_millis(1000);
 /// The wait after a failed trial, which quadruples with each further one.
@@ -41,6 +47,16 @@ struct Sample {
     rate: u64,
     /// Whether any of these rotations lost frames.
     lossy: bool,
+}
+
+/// The state of the estimate that stands in for the first direct sample.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Estimate {
+    #[default]
+    Wanted,
+    Usable,
+    /// A direct sample has replaced it, or its trial is decided. There is no second estimate.
+    Spent,
 }
 
 /// One node's part in the choice.
@@ -59,13 +75,18 @@ pub struct Relay {
     /// The value to which this node wants to set the flag at this visit.
     wish: Option<bool>,
     sample: Sample,
-    /// The rate of the last direct sample.
+    /// The rate of the last direct sample, or its estimate.
     direct_rate: u64,
+    estimate: Estimate,
+    /// The rotations that this ring has relayed on the estimate.
+    estimated_rotations: u32,
     /// Whether visits overlapped during that sample.
     direct_overlapped: bool,
     /// The times of the last rotation with a large visit of any node, and of the last change of the flag.
     loaded_at: Instant,
     changed_at: Instant,
+    /// Whether that rotation was the first after a lull, for which another member may have just ended relaying.
+    ends_lull: bool,
     backoff: Span,
 }
 
@@ -76,7 +97,13 @@ impl Relay {
 
     /// What the next ring inherits.
     pub fn for_next_ring(&self) -> Relay {
-        Relay { suspended: self.suspended.or(self.gain()), direct_rate: self.direct_rate, ..Relay::default() }
+        let suspended = self.suspended.or(self.gain());
+        Relay { suspended, direct_rate: self.direct_rate, estimate: self.estimate, ..Relay::default() }
+    }
+
+    /// Whether the ring relays, and this node has only an estimate to compare that with.
+    fn is_on_estimate(&self) -> bool {
+        self.on && self.estimate == Estimate::Usable
     }
 
     /// If the ring relays with a gain, the rotations since the direct rate was measured.
@@ -87,11 +114,12 @@ impl Relay {
         None
     }
 
-    /// Resumes suspended relaying for a visit of this many `frames`, and returns whether it has done so. Relaying adds
-    /// almost a rotation (`base`) to the last member's latency, so sending the frames directly must take longer than
-    /// that.
+    /// Resumes suspended relaying, or begins it on an estimate, for a visit of this many `frames`. Returns whether it
+    /// has done so. Relaying adds almost a rotation (`base`) to the last member's latency, so sending the frames
+    /// directly must take longer than that.
     pub fn resume(&mut self, frames: u32, base: Span, now: Instant) -> bool {
-        if self.suspended.is_none() || frames < LARGE_VISIT {
+        let is_promising = self.suspended.is_some() || self.estimate == Estimate::Usable && base > LONG_PATH;
+        if self.on || !is_promising || frames < LARGE_VISIT {
             return false;
         }
         let gains = u64::from(frames) * 1_000_000_000 >= base.0.saturating_mul(self.direct_rate);
@@ -100,6 +128,7 @@ impl Relay {
         }
         self.switch_on(now);
         self.loaded_at = now;
+        self.ends_lull = false;
         true
     }
 
@@ -114,7 +143,14 @@ impl Relay {
             }
             return;
         }
+        self.ends_lull = now.since(self.loaded_at) > IDLE / 2 + took;
         self.loaded_at = now;
+        if self.is_on_estimate() {
+            self.estimated_rotations += 1;
+            if self.estimated_rotations >= ESTIMATED_ROTATIONS {
+                self.wish = Some(false);
+            }
+        }
         if hold.0 > 0 {
             return;
         }
@@ -123,6 +159,11 @@ impl Relay {
         if delay < DELAY_TARGET / 2 || delay - rested < delay / 4 {
             self.sample = Sample::default();
             return;
+        }
+        let is_lone_sender = load.own >= LARGE_VISIT && load.competitors == 0;
+        if self.estimate == Estimate::Wanted && !self.on && lossless && is_lone_sender {
+            self.estimate = Estimate::Usable;
+            self.direct_rate = u64::from(load.frames) * 1_000_000_000 / delay.0;
         }
         self.relayed_rotations += u32::from(self.on);
         let sample = Sample {
@@ -154,9 +195,13 @@ impl Relay {
             // A gain of more than 25 % suffices: three nodes can gain a factor of two at most, and busy CPUs take a
             // part of that.
             self.has_gained |= 4 * sample.rate > 5 * self.direct_rate;
+            if self.has_gained {
+                self.estimate = Estimate::Spent;
+            }
             self.has_gained && sample.rate >= self.direct_rate
         } else {
             self.direct_rate = sample.rate;
+            self.estimate = Estimate::Spent;
             self.suspended = None;
             // Loss prevents a trial, unless relaying has just worked well. Direct sending may itself cause the loss.
             (self.has_lasted || !sample.lossy) && now.since(self.changed_at) >= self.backoff
@@ -198,8 +243,11 @@ impl Relay {
     fn switch_off(&mut self, now: Instant) {
         let earlier_backoff = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span::ZERO };
         self.end_period(now);
-        let is_loaded = now.since(self.loaded_at) < IDLE / 2;
-        let has_failed = is_loaded && !self.has_lasted;
+        let is_loaded = now.since(self.loaded_at) < IDLE / 2 && !self.ends_lull;
+        let has_failed = is_loaded && !self.has_lasted && !self.is_on_estimate();
+        if is_loaded && self.is_on_estimate() {
+            self.estimate = Estimate::Spent;
+        }
         self.backoff = if has_failed { (earlier_backoff * 4).clamp(BACKOFF_MIN, BACKOFF_MAX) } else { Span::ZERO };
         self.suspended = if is_loaded { None } else { self.gain() };
         self.on = false;
@@ -266,6 +314,54 @@ mod tests {
             relay.resume(40, Span(0), Instant((500 + lull) * 1_000_000));
             assert_eq!(flood(&mut relay, 500 + lull, 500, [20, 40], 0), [0; 0], "after {lull} ms");
             assert!(relay.is_on(), "after {lull} ms");
+        }
+    }
+
+    #[test]
+    fn relaying_that_another_member_ends_for_a_lull_has_not_failed_if_a_transfer_has_just_begun() {
+        let mut relay = Relay::default();
+        flood(&mut relay, 0, 500, [20, 40], 0);
+        flood(&mut relay, 500, 990, [0, 0], 0);
+        flood(&mut relay, 1490, 10, [20, 40], 0);
+        assert!(!relay.exchange(false, 0, Instant(1_500_000_000)));
+        assert!(relay.resume(40, Span(0), Instant(1_510_000_000)));
+    }
+
+    #[test]
+    fn on_a_long_path_a_first_trial_begins_with_the_second_visit_and_its_failure_causes_no_wait() {
+        for (relayed, changes) in [(40, vec![]), (20, vec![40, 80, 120])] {
+            let mut relay = Relay::default();
+            assert!(!relay.resume(40, DELAY_TARGET, Instant(0)));
+            flood(&mut relay, 0, 10, [20, relayed], 0);
+            assert!(!relay.resume(40, LONG_PATH, Instant(0)));
+            assert!(relay.resume(40, DELAY_TARGET, Instant(0)));
+            assert_eq!(flood(&mut relay, 10, 500, [20, relayed], 0), changes);
+        }
+    }
+
+    #[test]
+    fn an_estimate_is_dropped_even_if_no_relayed_visit_delays_the_token() {
+        let mut relay = Relay::default();
+        flood(&mut relay, 0, 10, [20, 40], 0);
+        let now = Instant(10_000_000);
+        assert!(relay.resume(40, DELAY_TARGET, now));
+        let load = RotationLoad { frames: 40, own: 40, largest: 40, ..RotationLoad::default() };
+        let rotation = Rotation { took: Span(100_000), load, lossless: true, ..Rotation::default() };
+        for count in 1..=ESTIMATED_ROTATIONS {
+            relay.on_rotation(&rotation, Span(0), now);
+            assert_eq!(relay.exchange(true, 0, now), count < ESTIMATED_ROTATIONS);
+        }
+        assert!(!relay.resume(40, DELAY_TARGET, now));
+    }
+
+    #[test]
+    fn a_new_member_does_not_end_the_relaying_that_it_finds() {
+        let mut relay = Relay::default();
+        let load = RotationLoad { frames: 40, largest: 40, ..RotationLoad::default() };
+        let rotation = Rotation { took: Span::from_millis(10), load, lossless: true, ..Rotation::default() };
+        for ms in (0..1000).step_by(10) {
+            relay.on_rotation(&rotation, Span(0), Instant(ms * 1_000_000));
+            assert!(relay.exchange(true, 0, Instant(ms * 1_000_000)));
         }
     }
 

@@ -6,7 +6,7 @@
 //! members therefore *probe*: for a few rotations, each sends only one frame per visit. They all derive these rotations
 //! from the token's hop count, so they need no message to agree on them.
 
-use super::{scale, Rotation, DELAY_TARGET, FALLBACK_RATE};
+use super::{scale, Rotation, DELAY_TARGET, FALLBACK_RATE, LONG_PATH};
 use crate::time::Span;
 
 /// A rotation gives a lower bound only if none of its visits has more frames than this.
@@ -64,7 +64,7 @@ impl Path {
     /// Whether the path is long: its latency, and not the fixed delay target, determines how much a rotation should
     /// carry.
     pub fn is_long(&self) -> bool {
-        self.base.0 > DELAY_TARGET.0 / 4
+        self.base > LONG_PATH
     }
 
     /// Whether this visit is limited to one frame.

@@ -1,6 +1,7 @@
 //! Sends relayed frames, which travel from each member to its successor instead of directly to all (`ring::relay`).
 //!
-//! Small frames are buffered until the token moves on, so that several share one datagram: a *bundle*.
+//! Small frames are buffered until the token moves on, so that several share one datagram: a *bundle*. A small frame
+//! that follows a large one is not, because it usually ends a transfer, and the token may still rest at its sender.
 
 use bytes::Bytes;
 use evensong_proto::ids::NodeId;
@@ -17,16 +18,20 @@ pub struct Forwarder {
     to: NodeId,
     frames: Vec<Bytes>,
     bytes: usize,
+    /// Whether the latest frame was too large for a bundle.
+    follows_large: bool,
 }
 
 impl Forwarder {
-    /// Buffers a single frame that takes at most half of a bundle, and sends anything else at once. The order of the
-    /// frames is preserved.
+    /// Buffers a single frame that takes at most half of a bundle, unless it follows a larger one. Anything else is sent
+    /// at once. The order of the frames is preserved.
     #[inline]
     pub fn push(&mut self, to: NodeId, run: Run, env: &Env, outputs: &mut Outputs) {
         let len = PREFIX + run.bytes().len();
         let room = self.limit.min(u16::MAX.into()).saturating_sub(HEADER);
-        let waits = run.len() == 1 && 2 * len <= room;
+        let is_small = run.len() == 1 && 2 * len <= room;
+        let waits = is_small && !self.follows_large;
+        self.follows_large = !is_small;
         if !waits || self.bytes + len > room {
             self.flush(env, outputs);
         }

@@ -42,6 +42,17 @@ fn a_transfer_after_a_lull_is_as_fast_as_on_corosync_and_the_first_takes_one_mor
     }
 }
 
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn a_large_first_transfer_on_a_long_path_is_faster_than_on_corosync() {
+    for (nodes, delay_us, size) in [(5, 1000, 500_000), (8, 1000, 500_000), (16, 1000, 500_000)] {
+        let programs = vec![transfer(size, 2000), Spec::reader(0, 1)];
+        let [evensong, corosync] = on_both(&network(nodes, 1000, delay_us, programs), 2500)
+            .map(|scenario| scenario.program(0).stats.latency_ms(100));
+        assert!(evensong < corosync, "{nodes} nodes, {delay_us} µs: {evensong} and {corosync} ms");
+    }
+}
+
 /// Sending 500 kB directly to five receivers takes 20 ms.
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
