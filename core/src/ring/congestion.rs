@@ -34,7 +34,9 @@ pub const DELAY_TARGET: Span = Span::from_millis(5);
 /// A path is long if a rotation without load takes more than this.
 pub const LONG_PATH: Span = Span(DELAY_TARGET.0 / 4);
 /// The least delay target while a light sender shares the ring with a heavy one.
-const DELAY_TARGET_SHARED: Span = Span(150_000);
+const DELAY_TARGET_SHARED: Span = Span(100_000);
+/// Up to this much of a rotation is the daemons' own work, and not the network's delay.
+const HOST_TIME: Span = Span(200_000);
 /// On a short path, a window that is not used for this long falls back to where a transfer starts. It grows back within
 /// milliseconds, because rotations are fast there.
 const VALID_FOR: Span = Span::from_millis(100);
@@ -179,9 +181,11 @@ pub fn delay_target(base: Span) -> Span {
 }
 
 /// The [`delay_target`] while a light sender shares the ring. A short path gets no more than those four fifths, and a
-/// long one only two thirds.
+/// long one only two thirds. So does a path with almost no delay, because the CPUs and not the links limit its rate.
 fn shared_delay_target(base: Span) -> Span {
-    (base * 4).clamp(DELAY_TARGET_SHARED, DELAY_TARGET).max(base * 2)
+    let on_network = base - HOST_TIME;
+    let target = base * 2 + on_network * 2;
+    target.clamp(DELAY_TARGET_SHARED, DELAY_TARGET).max(base * 2)
 }
 
 /// `value * numerator / denominator`, saturating.
