@@ -58,6 +58,8 @@ pub struct VisitSummary {
     pub is_settled: bool,
     /// Whether this node has emptied its queue without using up its share of the window.
     pub has_spare_share: bool,
+    /// Whether that queue was full before. Its clients then have more to send at once.
+    pub has_unblocked: bool,
     /// Whether the token shows queued messages of other members.
     pub others_wait: bool,
     /// The duration of a rotation without load.
@@ -216,6 +218,9 @@ impl TokenHold {
         self.cancels.on_visit();
         if self.idleness.others_sent() && self.senders.last() != Some(env.me) {
             self.rest.on_cue(Cue::Other, env.now);
+        }
+        if visit.has_unblocked && visit.has_spare_share {
+            self.rest.on_unblocked();
         }
         let is_complete = view.operational && visit.is_complete(env);
         self.idleness.on_visit(is_holder, is_complete, env);

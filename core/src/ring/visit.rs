@@ -55,6 +55,8 @@ struct PreviousVisit {
 struct Sending {
     /// The frames that were waiting for the token.
     backlog: u32,
+    /// Whether they filled the queue, so that clients were blocked.
+    was_full: bool,
     retransmitted: Sent,
     /// The positions of the new frames in the output queue.
     new_frames: Range<usize>,
@@ -165,6 +167,7 @@ impl<M> Visit<'_, M> {
         let view = self.membership.view();
         self.outbox.flush(self.policy.lookahead(env));
         let backlog = self.ordering.backlog(self.outbox);
+        let was_full = !self.outbox.regular.has_room();
         let allowed = self.policy.allowance(token, backlog, view, env);
 
         // Retransmissions go first, because a missing frame blocks the delivery of all later ones.
@@ -174,7 +177,7 @@ impl<M> Visit<'_, M> {
         let start = self.flush_and_mark(token, outputs);
         self.send_new_frames(token, allowed, retransmitted, outputs);
         let end = self.flush_and_mark(token, outputs);
-        Sending { backlog, retransmitted, new_frames: start..end }
+        Sending { backlog, was_full, retransmitted, new_frames: start..end }
     }
 
     /// Returns the position in `outputs` after all frames so far. An overlapping token overtakes exactly the new frames
@@ -198,7 +201,9 @@ impl<M> Visit<'_, M> {
 
         let frames = limit.frames.min(self.outbox.backlog() as u32);
         if self.sends_regular() {
-            self.policy.resume_relaying(token, earlier.frames + frames, env);
+            // Clients that have filled the queue are taken to have as much again.
+            let expected = if self.outbox.regular.has_room() { frames } else { limit.frames.min(2 * frames) };
+            self.policy.resume_relaying(token, earlier.frames + expected, env);
         }
         let to = self.policy.destination(frames, self.outbox.is_syncing(), view, env);
         let new = self.ordering.originate(token, limit, to, self.outbox, env, outputs);
@@ -268,6 +273,7 @@ impl<M> Visit<'_, M> {
             sends_regular: self.sends_regular(),
             is_settled: self.ordering.is_settled(&token),
             has_spare_share: self.policy.has_spare_share(self.outbox, env),
+            has_unblocked: sending.was_full,
             others_wait: token.backlog != sending.backlog,
             rotation: self.policy.base_rotation(),
         };

@@ -17,6 +17,11 @@ impl Default for Pauses {
 }
 
 impl Pauses {
+    /// Just enough pauses of this length to predict another.
+    pub fn of(pause: Span) -> Pauses {
+        Pauses([pause, pause, ENDLESS, ENDLESS])
+    }
+
     #[inline]
     pub fn record(&mut self, pause: Span) {
         let [first, second, third, _] = self.0;

@@ -48,6 +48,12 @@ impl Rest {
         }
     }
 
+    /// A visit has emptied a full queue, and may send more because the window has grown. The clients were only waiting
+    /// for space, so their pauses so far say nothing.
+    pub fn on_unblocked(&mut self) {
+        self.pauses[Cue::Own as usize] = Pauses::of(Span::ZERO);
+    }
+
     /// Begins or continues a rest after a cue. Returns until when to wait for the next message, or `None` if the token
     /// must go on. A rest that continues keeps its first `limit`.
     ///
