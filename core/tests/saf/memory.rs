@@ -108,7 +108,7 @@ fn a_node_with_the_services_off_refuses_clients_and_limits_nobody() {
 fn the_request_limit_lets_the_smallest_node_hold_one_request_of_each_member() {
     let mut rig = Rig::with_memory(&[SMALL, None, None, None, None, None, None]);
     prepare(&mut rig, &[1]);
-    // With seven nodes, the largest request is 768 MiB / 128 / (7 + 1) = 768 KiB (docs/reference/SAF-LIMITS.md).
+    // With seven nodes, the largest request is 768 MiB / 128 / (7 + 1) = 768 KiB (docs/programming/SAF.md).
     let mut overwrite = |size| call(&mut rig, 1, write(&[("s", 0, &"x".repeat(size))]));
     assert_eq!(overwrite(700 << 10), Ok(None));
     assert_eq!(overwrite(1 << 20), Err(Status::NoResources));

@@ -32,7 +32,7 @@ are exported so that programs load, and do not count as implemented.
 
 const ABSENT: &str = "
 AMF is not served: its functions in `libSaAmf` and `libais` fail. The other SA Forum libraries are described in
-[SAF-CLIENTS.md](../programming/SAF-CLIENTS.md); their clients must be linked dynamically.
+[SAF.md](../programming/SAF.md#the-libraries); their clients must be linked dynamically.
 
 Not provided: the daemon's internal libraries (`libcoroipcs`,
 `liblogsys`, `libtotem`, `libtotem_pg`), and `libOpenaisCfg.so.1`, the predecessor of `libcfg.so.2`.

@@ -57,7 +57,7 @@ impl Share {
     /// The largest request. With the full share, it is [`REQUEST_MAX`] for any number of `participants`, because they
     /// take turns with large requests (see `turns`). Below that share it also leaves room for one request of each, and
     /// for the copy that decoding makes, because releases up to 0.4.0 do not wait for their turn.
-    /// `docs/reference/SAF-LIMITS.md` gives the formula and an example under "Memory".
+    /// `docs/programming/SAF.md` gives the formula and an example under "Memory".
     pub fn request_max(self, participants: usize) -> usize {
         let each = if self == Share::default() { REQUEST_MAX } else { self.of(768 << 20) / (participants + 1) };
         self.of(256 << 20).min(each).min(REQUEST_MAX)

@@ -1,5 +1,5 @@
 //! The SA Forum services: checkpoints, cluster membership, events, locks and messages.
-//! `docs/programming/SAF.md` describes their behaviour, and `docs/reference/SAF-LIMITS.md` their limits.
+//! `docs/programming/SAF.md` describes their behaviour and their limits.
 //!
 //! Every *participant*, a member that runs these services, holds a *replica* of all their state. A client's call is
 //! multicast as a *record*, and every participant applies the records in ring order. A *session* is one initialized
