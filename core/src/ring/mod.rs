@@ -1,5 +1,5 @@
 //! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers
-//! and rules of corosync 3.1. `docs/reference/TOTEM-DIFFERENCES.md` lists the differences from both.
+//! and rules of corosync 3.1. `docs/reference/QUIRKS.md` lists the differences from both.
 //!
 //! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. This file routes
 //! frames, timers and messages, and `visit` routes the regular token. A *visit* is one stay of the token at a node.
