@@ -15,10 +15,10 @@ exports of each upstream release, and from the libraries' symbol lists.
 
 A statically linked client contains upstream's library, so the daemon must implement that release's IPC protocol.
 
-| client linked statically against | served |
+| client linked statically against | supported |
 |---|---|
 | openais of July 2005 (evs) and 0.80 to 0.80.6 (evs and cpg), 32-bit and 64-bit | yes, over `libais.socket` |
-| openais 0.70 to 0.78 | in part; see [FOREIGN-CLIENTS.md](FOREIGN-CLIENTS.md) |
+| openais 0.70 to 0.78 | in part; see [LEGACY.md](../programming/LEGACY.md#statically-linked-programs) |
 | corosync 0.92 (evs and cpg), 32-bit and 64-bit | yes, over `libcorosync.socket` |
 | corosync 1 (evs and cpg), 32-bit and 64-bit | yes, over `corosync.ipc` |
 | corosync 3, and 2.4 in part | yes, over [the IPC of libqb](../programming/CLIENTS.md#programs-with-corosyncs-libraries) |
@@ -31,14 +31,15 @@ are exported so that programs load, and do not count as implemented.
 ";
 
 const ABSENT: &str = "
-AMF is not served: its functions in `libSaAmf` and `libais` fail. The other SA Forum libraries are described in
+AMF is not supported: its functions in `libSaAmf` and `libais` fail. The other SA Forum libraries are described in
 [SAF.md](../programming/SAF.md#the-libraries); their clients must be linked dynamically.
 
 Not provided: the daemon's internal libraries (`libcoroipcs`,
 `liblogsys`, `libtotem`, `libtotem_pg`), and `libOpenaisCfg.so.1`, the predecessor of `libcfg.so.2`.
 Keep corosync's `libtotem_pg.so.4` to run evsverify and cpgverify of 1.4, which take only SHA-1 from it.
 
-Of the development releases, only libevs and libcpg are served; some need a [variable](../programming/LEGACY.md). Not served:
+Of the development releases, only libevs and libcpg are supported, and some need a
+[variable](../programming/LEGACY.md). These libraries are not supported:
 
 | soname | libraries |
 |---|---|
