@@ -305,7 +305,7 @@ fn the_state_directory_is_carried_over_both_ways() {
         quorumtool.args(["-v", &(votes + 1).to_string()]).run().expect_success();
         assert!(lab.node(1).stop().0.success());
         if matches!(build, Current) && is_first_release() {
-            // The downgrade step in docs/reference/EARLY-RELEASES.md.
+            // The downgrade step in docs/operating/UPGRADING.md.
             lab.node(1).shell("cd /var/lib/corosync && cp expected_votes ev_tracking");
         }
     }
