@@ -145,7 +145,7 @@ fn a_trace_of_a_flood_is_bounded_and_shows_a_membership_change_but_no_secret() {
         &lab,
         1,
         "TOTEM",
-        "ago, because an operator or a service of this node has asked for a new ring",
+        "ago, because an operator or a service of this node has requested a new ring",
     );
     for words in ["token from 2: ", "data frame from 2: seq ", "status to 2: ", "join from 2: ", "commit token to 2: "]
     {

@@ -40,7 +40,7 @@ impl fmt::Display for Occasion {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.reason {
             GatherReason::Start => write!(out, "the daemon has started"),
-            GatherReason::Requested => write!(out, "an operator or a service of this node has asked for a new ring"),
+            GatherReason::Requested => write!(out, "an operator or a service of this node has requested a new ring"),
             GatherReason::SyncTimeout => write!(out, "service synchronization has timed out"),
             GatherReason::NewTimeouts => write!(out, "the configured timeouts have changed"),
             GatherReason::TokenTimeout => write!(out, "the token has not arrived within the token timeout"),

@@ -5,7 +5,7 @@
 
 use evensong_saf::amf::types::*;
 
-/// Gets the descriptor to poll for callbacks (not served).
+/// Gets the descriptor to poll for callbacks (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -13,7 +13,7 @@ pub extern "C" fn saAmfSelectionObjectGet(_amfHandle: SaAmfHandleT, _selectionOb
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Runs pending callbacks (not served).
+/// Runs pending callbacks (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -21,7 +21,7 @@ pub extern "C" fn saAmfDispatch(_amfHandle: SaAmfHandleT, _dispatchFlags: MaybeU
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Closes a connection (not served).
+/// Closes a connection (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -29,7 +29,7 @@ pub extern "C" fn saAmfFinalize(_amfHandle: SaAmfHandleT) -> SaAisErrorT {
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Registers a component (not served).
+/// Registers a component (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -37,7 +37,7 @@ pub extern "C" fn saAmfComponentRegister(_amfHandle: SaAmfHandleT, _compName: *c
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Unregisters a component (not served).
+/// Unregisters a component (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -45,7 +45,7 @@ pub extern "C" fn saAmfComponentUnregister(_amfHandle: SaAmfHandleT, _compName: 
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Gets the name of the caller's component (not served).
+/// Gets the name of the caller's component (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -53,7 +53,7 @@ pub extern "C" fn saAmfComponentNameGet(_amfHandle: SaAmfHandleT, _compName: *mu
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Starts monitoring a process (not served).
+/// Starts monitoring a process (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -61,7 +61,7 @@ pub extern "C" fn saAmfPmStart(_amfHandle: SaAmfHandleT, _compName: *const SaNam
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Stops monitoring a process (not served).
+/// Stops monitoring a process (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -69,7 +69,7 @@ pub extern "C" fn saAmfPmStop(_amfHandle: SaAmfHandleT, _compName: *const SaName
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Starts a health check (not served).
+/// Starts a health check (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -77,7 +77,7 @@ pub extern "C" fn saAmfHealthcheckStart(_amfHandle: SaAmfHandleT, _compName: *co
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Reports the result of a health check (not served).
+/// Reports the result of a health check (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -85,7 +85,7 @@ pub extern "C" fn saAmfHealthcheckConfirm(_amfHandle: SaAmfHandleT, _compName: *
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Stops a health check (not served).
+/// Stops a health check (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -93,7 +93,7 @@ pub extern "C" fn saAmfHealthcheckStop(_amfHandle: SaAmfHandleT, _compName: *con
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Gets the role of a component (not served).
+/// Gets the role of a component (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -101,7 +101,7 @@ pub extern "C" fn saAmfHAStateGet(_amfHandle: SaAmfHandleT, _compName: *const Sa
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Reports that a component has quiesced (not served).
+/// Reports that a component has quiesced (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -109,7 +109,7 @@ pub extern "C" fn saAmfCSIQuiescingComplete(_amfHandle: SaAmfHandleT, _invocatio
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Tracks a protection group (not served).
+/// Tracks a protection group (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -117,7 +117,7 @@ pub extern "C" fn saAmfProtectionGroupTrack(_amfHandle: SaAmfHandleT, _csiName: 
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Stops tracking a protection group (not served).
+/// Stops tracking a protection group (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -125,7 +125,7 @@ pub extern "C" fn saAmfProtectionGroupTrackStop(_amfHandle: SaAmfHandleT, _csiNa
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Reports the failure of a component (not served).
+/// Reports the failure of a component (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -133,7 +133,7 @@ pub extern "C" fn saAmfComponentErrorReport(_amfHandle: SaAmfHandleT, _erroneous
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Withdraws an error report (not served).
+/// Withdraws an error report (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]
@@ -141,7 +141,7 @@ pub extern "C" fn saAmfComponentErrorClear(_amfHandle: SaAmfHandleT, _compName: 
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED
 }
 
-/// Answers a callback (not served).
+/// Answers a callback (not supported).
 ///
 /// See `saAmfInitialize`.
 #[no_mangle]

@@ -1,7 +1,7 @@
 /*
  * Availability management, A.01.01: libSaAmf.so.1.
  *
- * AMF is not served: saAmfInitialize returns SA_ERR_NOT_SUPPORTED, and every other function fails.
+ * AMF is not supported: saAmfInitialize returns SA_ERR_NOT_SUPPORTED, and every other function fails.
  *
  * SPDX-License-Identifier: BSD-3-Clause
  */

@@ -144,7 +144,7 @@ fn service(root: &Path, name: &str, title: &str, generation: Generation) -> Resu
 
     let mut config = cbindgen::Config::from_file(root.join("ffi/saf/cbindgen.toml"))?;
     let results = match name {
-        "Amf" => "AMF is not served: every function returns SA_AIS_ERR_NOT_SUPPORTED.".to_owned(),
+        "Amf" => "AMF is not supported: every function returns SA_AIS_ERR_NOT_SUPPORTED.".to_owned(),
         "Tmr" => RESULTS.to_owned(),
         _ => format!("{RESULTS} They return\n * SA_AIS_ERR_LIBRARY if the daemon is unreachable."),
     };

@@ -149,7 +149,7 @@ fn ring(out: &Samples, status: &Snapshot, stats: &Keys) {
 
 /// The stalls that are attributed to a node, and the rest of its probation after a removal.
 fn stalls_and_probation(out: &Samples, node: &Node) {
-    out.gauge("node_stalls", "Recent stalls of the ring that are charged to the node.", node.stalls as f64);
+    out.gauge("node_stalls", "Recent stalls of the ring that are attributed to the node.", node.stalls as f64);
     out.gauge("node_stalled_seconds", "Total length of those stalls.", node.stalled_ms as f64 / 1e3);
     out.gauge(
         "node_probation_seconds",

@@ -160,7 +160,7 @@ fn describe(
         ),
         Kind::NoSentinel => (
             format!("The sentinel is not running on {names}: a crash there is noticed only after the failure timeout"),
-            advice!("The log there says why. Restart that daemon to replace it"),
+            advice!("The log there has the reason. Restart that daemon to replace it"),
         ),
         Kind::DaemonError => (
             format!("The daemon on {names} {detail}"),

@@ -76,7 +76,7 @@ pub unsafe extern "C" fn confdb_reload(
     status(|| {
         let result = evensong_confdb::reload(handle);
         if result == Err(Status::Access) && !error_text.is_null() && errbuf_len > 0 {
-            let text = b"The configuration was not taken on; the daemon's log says why";
+            let text = b"The configuration was not applied; the daemon's log has the reason";
             let len = text.len().min(errbuf_len - 1);
             // SAFETY: the client's buffer has `errbuf_len` bytes, and `len` is smaller.
             unsafe {

@@ -1,7 +1,7 @@
 /*
  * Availability management: libSaAmf.
  *
- * AMF is not served: every function returns SA_AIS_ERR_NOT_SUPPORTED.
+ * AMF is not supported: every function returns SA_AIS_ERR_NOT_SUPPORTED.
  *
  * Generated from the library's sources; change those, then run
  * `cargo run -p evensong-headers`.
@@ -405,7 +405,7 @@ extern "C" {
 #endif // __cplusplus
 
 /**
- * Connects to AMF (not served).
+ * Connects to AMF (not supported).
  *
  * evensong does not implement the Availability Management Framework (AMF). The library exists only so that
  * programs that are linked with it can load; this call always fails.
@@ -415,28 +415,28 @@ SaAisErrorT saAmfInitialize(SaAmfHandleT *amfHandle,
                             SaVersionT *version);
 
 /**
- * Gets the descriptor to poll for callbacks (not served).
+ * Gets the descriptor to poll for callbacks (not supported).
  *
  * See `saAmfInitialize`.
  */
 SaAisErrorT saAmfSelectionObjectGet(SaAmfHandleT amfHandle, SaSelectionObjectT *selectionObject);
 
 /**
- * Runs pending callbacks (not served).
+ * Runs pending callbacks (not supported).
  *
  * See `saAmfInitialize`.
  */
 SaAisErrorT saAmfDispatch(SaAmfHandleT amfHandle, SaDispatchFlagsT dispatchFlags);
 
 /**
- * Closes a connection (not served).
+ * Closes a connection (not supported).
  *
  * See `saAmfInitialize`.
  */
 SaAisErrorT saAmfFinalize(SaAmfHandleT amfHandle);
 
 /**
- * Registers a component (not served).
+ * Registers a component (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -445,7 +445,7 @@ SaAisErrorT saAmfComponentRegister(SaAmfHandleT amfHandle,
                                    const SaNameT *proxyCompName);
 
 /**
- * Unregisters a component (not served).
+ * Unregisters a component (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -454,14 +454,14 @@ SaAisErrorT saAmfComponentUnregister(SaAmfHandleT amfHandle,
                                      const SaNameT *proxyCompName);
 
 /**
- * Gets the name of the caller's component (not served).
+ * Gets the name of the caller's component (not supported).
  *
  * See `saAmfInitialize`.
  */
 SaAisErrorT saAmfComponentNameGet(SaAmfHandleT amfHandle, SaNameT *compName);
 
 /**
- * Starts monitoring a process (not served).
+ * Starts monitoring a process (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -473,7 +473,7 @@ SaAisErrorT saAmfPmStart(SaAmfHandleT amfHandle,
                          SaAmfRecommendedRecoveryT recommendedRecovery);
 
 /**
- * Stops monitoring a process (not served).
+ * Stops monitoring a process (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -484,7 +484,7 @@ SaAisErrorT saAmfPmStop(SaAmfHandleT amfHandle,
                         SaAmfPmErrorsT pmErrors);
 
 /**
- * Starts a health check (not served).
+ * Starts a health check (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -495,7 +495,7 @@ SaAisErrorT saAmfHealthcheckStart(SaAmfHandleT amfHandle,
                                   SaAmfRecommendedRecoveryT recommendedRecovery);
 
 /**
- * Reports the result of a health check (not served).
+ * Reports the result of a health check (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -505,7 +505,7 @@ SaAisErrorT saAmfHealthcheckConfirm(SaAmfHandleT amfHandle,
                                     SaAisErrorT healthcheckResult);
 
 /**
- * Stops a health check (not served).
+ * Stops a health check (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -514,7 +514,7 @@ SaAisErrorT saAmfHealthcheckStop(SaAmfHandleT amfHandle,
                                  const SaAmfHealthcheckKeyT *healthcheckKey);
 
 /**
- * Gets the role of a component (not served).
+ * Gets the role of a component (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -524,7 +524,7 @@ SaAisErrorT saAmfHAStateGet(SaAmfHandleT amfHandle,
                             SaAmfHAStateT *haState);
 
 /**
- * Reports that a component has quiesced (not served).
+ * Reports that a component has quiesced (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -533,7 +533,7 @@ SaAisErrorT saAmfCSIQuiescingComplete(SaAmfHandleT amfHandle,
                                       SaAisErrorT error);
 
 /**
- * Tracks a protection group (not served).
+ * Tracks a protection group (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -543,14 +543,14 @@ SaAisErrorT saAmfProtectionGroupTrack(SaAmfHandleT amfHandle,
                                       SaAmfProtectionGroupNotificationBufferT *notificationBuffer);
 
 /**
- * Stops tracking a protection group (not served).
+ * Stops tracking a protection group (not supported).
  *
  * See `saAmfInitialize`.
  */
 SaAisErrorT saAmfProtectionGroupTrackStop(SaAmfHandleT amfHandle, const SaNameT *csiName);
 
 /**
- * Reports the failure of a component (not served).
+ * Reports the failure of a component (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -561,7 +561,7 @@ SaAisErrorT saAmfComponentErrorReport(SaAmfHandleT amfHandle,
                                       SaNtfIdentifierT ntfIdentifier);
 
 /**
- * Withdraws an error report (not served).
+ * Withdraws an error report (not supported).
  *
  * See `saAmfInitialize`.
  */
@@ -570,7 +570,7 @@ SaAisErrorT saAmfComponentErrorClear(SaAmfHandleT amfHandle,
                                      SaNtfIdentifierT ntfIdentifier);
 
 /**
- * Answers a callback (not served).
+ * Answers a callback (not supported).
  *
  * See `saAmfInitialize`.
  */
