@@ -228,6 +228,8 @@ use crate::{Daemon, Error, Result};
 /// - Without a directory, a snapshot is held in memory on both sides, and a replica that has missed a change of the
 ///   group needs one. Its sender acknowledges nothing while [`State::snapshot`] runs, so on three nodes all updates
 ///   wait for that method. They continue during the transfer itself, which starts again if the group changes.
+/// - With a directory, a replica applies no update while it writes a snapshot, so its own calls wait during a
+///   compaction. It still logs and acknowledges the updates of the other replicas.
 /// - A replica ends with [`Error::Stopped`] if 256 MiB of updates wait for its snapshot, if it is not among the first
 ///   128 members by node id and pid, or if a method of its state or its loss handler panics. [`Status::failure`] then
 ///   has the error. A panic in the closure of a read reaches only its caller.
