@@ -184,7 +184,7 @@ pub fn delay_target(base: Span) -> Span {
 /// long one only two thirds. So does a path with almost no delay, because the CPUs and not the links limit its rate.
 fn shared_delay_target(base: Span) -> Span {
     let on_network = base - HOST_TIME;
-    let target = base * 2 + on_network * 2;
+    let target = (base * 2 + on_network * 4).min(base * 4);
     target.clamp(DELAY_TARGET_SHARED, DELAY_TARGET).max(base * 2)
 }
 
