@@ -158,7 +158,7 @@ impl Network {
     /// Whether every frame arrives, once, and in time.
     pub fn is_good(&self) -> bool {
         let good = |link: &Link| *link == Link { delay: link.delay, jitter: link.jitter, ..Link::default() };
-        self.pairs.iter().all(|pair| !pair.cut && good(&pair.link))
+        self.acknowledgement_link.iter().all(good) && self.pairs.iter().all(|pair| !pair.cut && good(&pair.link))
     }
 
     /// The longest one-way delay, including jitter but not faults.
