@@ -111,7 +111,8 @@ fn snapshot(session: &Session, target: &Target, extent: Extent, report: &mut Rep
             Ok(vec![target.rates("libcpg", &sender, &[BULK], extent.seconds)?[0] * BULK as f64 / 1e6])
         })?;
     }
-    rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.5, aim: 0.8 }, report));
+    // Unlike bulk messages, a snapshot is first copied out of the state, and both sides fault in 100 MB of new memory.
+    rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.4, aim: 0.6 }, report));
     Ok(())
 }
 

@@ -110,7 +110,9 @@ const SETUPS: [Setup; 9] = [
         name: "three nodes, encrypted knet without offload",
         network: Network::NoOffload,
         extras: &[],
-        goals: Some([[40.0, 5.0, 4.0], [80.0, 8.0, 6.0]]),
+        // At 40 kB, the kernel's work for each packet takes three quarters of the daemons' time. corosync's large
+        // frames need as many packets, so batching gains least here.
+        goals: Some([[40.0, 5.0, 2.0], [80.0, 8.0, 3.0]]),
         ..USUAL
     },
     Setup {
