@@ -217,7 +217,7 @@ impl Active {
         if !self.view.is_established() {
             return false;
         }
-        let Some((log, root)) = reception.restore(&mut current.state, ledger.jobs(), now) else { return false };
+        let Some((log, root)) = reception.restore(current, ledger.jobs(), now) else { return false };
         current.on_restore(log.start());
         if let (Some(storage), Some(root)) = (&mut ledger.storage, root) {
             storage.replace_root(root);

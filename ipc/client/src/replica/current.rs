@@ -1,7 +1,9 @@
 //! The application's state with its version, and the conditions under which a caller may read them.
 
+use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
+use super::disk::SnapshotReader;
 use super::log::{Content, Entry};
 use super::{StateMachine, Update, Version};
 use crate::{Error, Result};
@@ -23,21 +25,26 @@ pub struct Current<S> {
     pub(super) restores: u64,
     /// How many times an update, a member list or a snapshot has been applied to the state.
     pub(super) changes: u64,
-    /// Whether a method of the state has panicked. The state may then be changed halfway, and matches no version.
-    pub(super) has_panicked: bool,
+    /// Why the state matches no version: one of its methods has panicked halfway, or it has loaded damaged bytes.
+    failure: Option<Error>,
 }
 
 impl<S> Current<S> {
     pub fn new(state: S, version: Version) -> Current<S> {
-        Current { state, version, restores: 0, changes: 0, has_panicked: false }
+        Current { state, version, restores: 0, changes: 0, failure: None }
     }
 
-    /// Runs code that calls methods of the state. Fails if one of them panics, and the replica must then stop.
+    /// Runs code that calls methods of the state. Fails if the state is no longer intact, and the replica must then
+    /// stop.
     pub fn call<R>(&mut self, code: impl FnOnce(&mut Current<S>) -> R) -> Result<R> {
         // The panic hook has printed the message of a panic.
         let result = catch_unwind(AssertUnwindSafe(|| code(self)));
-        self.has_panicked |= result.is_err();
-        result.map_err(|_| PANICKED)
+        let Ok(result) = result else {
+            self.failure = Some(PANICKED);
+            return Err(PANICKED);
+        };
+        self.intact()?;
+        Ok(result)
     }
 
     /// Records that a snapshot with this version has replaced the state.
@@ -49,8 +56,8 @@ impl<S> Current<S> {
 
     /// The state and the version that identifies it.
     pub fn intact(&self) -> Result<(&S, &Version)> {
-        if self.has_panicked {
-            return Err(PANICKED);
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
         }
         Ok((&self.state, &self.version))
     }
@@ -65,6 +72,16 @@ impl<S> Current<S> {
 }
 
 impl<S: StateMachine> Current<S> {
+    /// Loads the state from a file. If the state accepts bytes that the disk has changed, it is no longer intact.
+    pub fn load_from(&mut self, snapshot: &mut SnapshotReader) -> io::Result<()> {
+        self.state.load_from(snapshot)?;
+        let confirmed = snapshot.confirm();
+        if let Err(error) = &confirmed {
+            self.failure = Some(Error::Storage(error.to_string()));
+        }
+        confirmed
+    }
+
     /// Applies the entry that leads to `version`, and returns the outcome if a call has submitted that entry. The
     /// caller sets `self.version` after the last of its entries.
     pub fn apply(&mut self, entry: &Entry, version: &Version) -> Option<Outcome<S::Output>> {

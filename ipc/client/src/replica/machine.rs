@@ -36,7 +36,7 @@ pub trait State: Sized + Send + 'static {
 
     /// As [`State::restore`], from a file in the replica's directory. Implement it for a large state.
     fn read_snapshot(snapshot: &mut SnapshotReader) -> io::Result<Self> {
-        Self::restore(snapshot.to_vec()?)
+        Self::restore(snapshot.read_rest()?)
     }
 }
 
@@ -78,7 +78,7 @@ pub trait StateMachine: Send + 'static {
 
     /// As [`StateMachine::load`], from a file in the replica's directory. Implement it for a large state.
     fn load_from(&mut self, snapshot: &mut SnapshotReader) -> io::Result<()> {
-        self.load(snapshot.to_vec()?)
+        self.load(snapshot.read_rest()?)
     }
 }
 

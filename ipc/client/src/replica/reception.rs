@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::backoff::Backoff;
 use super::compaction::Root;
+use super::current::Current;
 use super::disk::{Job, SnapshotReader};
 use super::image::{self, Format};
 use super::jobs::Jobs;
@@ -277,14 +278,14 @@ impl Reception {
     /// Loads the state once the snapshot has arrived. Returns the view's log from there on, and the snapshot's file.
     pub fn restore(
         &mut self,
-        state: &mut impl StateMachine,
+        current: &mut Current<impl StateMachine>,
         jobs: Option<&mut Jobs>,
         now: Instant,
     ) -> Option<(Log, Option<Root>)> {
         if self.need != Need::Snapshot || self.obstacle().is_some() {
             return None;
         }
-        match self.load(state) {
+        match self.load(current) {
             Ok((mut log, root)) => {
                 log.append(&mut self.entries);
                 Some((log, root))
@@ -296,7 +297,7 @@ impl Reception {
         }
     }
 
-    fn load(&mut self, state: &mut impl StateMachine) -> Result<(Log, Option<Root>), String> {
+    fn load(&mut self, current: &mut Current<impl StateMachine>) -> Result<(Log, Option<Root>), String> {
         let refused = |error| format!("restore: {error}");
         match &mut self.stage {
             Stage::InMemory(image) => {
@@ -305,11 +306,11 @@ impl Reception {
                     return Err(MISMATCH.to_owned());
                 }
                 image.truncate(len);
-                state.load(std::mem::take(image)).map_err(refused)?;
+                current.state.load(std::mem::take(image)).map_err(refused)?;
                 Ok((log, None))
             }
             Stage::InFile { file, snapshot, log } if self.entries.contains(log.end()) => {
-                state.load_from(snapshot).map_err(refused)?;
+                current.load_from(snapshot).map_err(refused)?;
                 let root = Root { file: *file, index: log.start().position.index, size: snapshot.size() };
                 let empty = Log::new(log.start().clone());
                 Ok((std::mem::replace(log, empty), Some(root)))

@@ -63,7 +63,7 @@ fn replay_stored<S: StateMachine>(
     current: &mut Current<S>,
     logged: &mut u64,
 ) -> io::Result<Log> {
-    if let Err(error) = current.state.load_from(&mut stored.snapshot) {
+    if let Err(error) = current.load_from(&mut stored.snapshot) {
         return Err(io::Error::other(format!("the state cannot load its snapshot: {error}")));
     }
     current.on_restore(&stored.version);

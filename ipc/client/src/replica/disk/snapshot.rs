@@ -28,10 +28,18 @@ const BLOCK: u64 = 1 << 20;
 pub struct SnapshotReader {
     file: Arc<dyn File>,
     size: u64,
+    /// The CRC-32 that those bytes had when the file was verified or written.
+    checksum: u32,
     offset: u64,
+    /// The checksum of the bytes before `offset`, as the state has got them.
+    read: Hasher,
 }
 
 impl SnapshotReader {
+    fn new(file: Arc<dyn File>, size: u64, checksum: Hasher) -> SnapshotReader {
+        SnapshotReader { file, size, checksum: checksum.finalize(), offset: 0, read: Hasher::new() }
+    }
+
     /// The length of the whole snapshot in bytes.
     pub fn size(&self) -> u64 {
         self.size
@@ -43,8 +51,22 @@ impl SnapshotReader {
         self.file.as_std()
     }
 
-    pub(crate) fn to_vec(&self) -> io::Result<Vec<u8>> {
-        self.file.read_range(0, self.size)
+    pub(crate) fn read_rest(&mut self) -> io::Result<Vec<u8>> {
+        let bytes = self.file.read_range(self.offset, self.size)?;
+        self.offset = self.size;
+        self.read.update(&bytes);
+        Ok(bytes)
+    }
+
+    /// Checks, after the state has loaded the snapshot, that the disk had not changed it since its verification. Bytes
+    /// that the state has skipped or mapped are read now.
+    pub(crate) fn confirm(&mut self) -> io::Result<()> {
+        let mut block = vec![0; BLOCK.min(self.size - self.offset) as usize];
+        while self.read(&mut block)? > 0 {}
+        if self.read.clone().finalize() != self.checksum {
+            return Err(damage("a snapshot has changed on the disk while the state was loading it".to_owned()));
+        }
+        Ok(())
     }
 }
 
@@ -53,6 +75,7 @@ impl Read for SnapshotReader {
         let len = (self.size - self.offset).min(buffer.len() as u64);
         self.file.read(self.offset, &mut buffer[..len as usize])?;
         self.offset += len;
+        self.read.update(&buffer[..len as usize]);
         Ok(len as usize)
     }
 }
@@ -78,11 +101,18 @@ pub fn open(home: &Home, number: u64) -> io::Result<(SnapshotReader, Version)> {
     let end = file.size()?.checked_sub(LABEL).ok_or_else(invalid)?;
     let label = file.read_range(end, end + LABEL)?;
     let [size, checksum] = label::decode_numbers(TAG, home.salt, &label).ok_or_else(invalid)?;
-    if size > end || u64::from(checksum_of(&*file, end)?.finalize()) != checksum {
+    if size > end {
         return Err(invalid());
     }
-    let version = Version::take(&mut &file.read_range(size, end)?[..]).ok_or_else(invalid)?;
-    Ok((SnapshotReader { file, size, offset: 0 }, version))
+    let snapshot_checksum = checksum_of(&*file, size)?;
+    let fields = file.read_range(size, end)?;
+    let mut file_checksum = snapshot_checksum.clone();
+    file_checksum.update(&fields);
+    if u64::from(file_checksum.finalize()) != checksum {
+        return Err(invalid());
+    }
+    let version = Version::take(&mut &fields[..]).ok_or_else(invalid)?;
+    Ok((SnapshotReader::new(file, size, snapshot_checksum), version))
 }
 
 /// The checksum of the first `end` bytes of a file.
@@ -143,6 +173,7 @@ impl Draft {
     /// Makes it a synced snapshot file. Its bytes so far are the snapshot of the state with this version.
     pub fn seal(mut self, home: &Home, version: &Version) -> io::Result<SnapshotReader> {
         let size = self.size;
+        let checksum = self.written.clone();
         let mut fields = Vec::new();
         put_u64s(&mut fields, version.fields());
         self.extend(&fields)?;
@@ -150,7 +181,7 @@ impl Draft {
         self.extend(&label)?;
         self.file.sync()?;
         home.files.sync()?;
-        Ok(SnapshotReader { file: self.file, size, offset: 0 })
+        Ok(SnapshotReader::new(self.file, size, checksum))
     }
 
     /// Turns a received image into a synced snapshot file, and returns that with the image's log. Returns `None` if the

@@ -71,6 +71,35 @@ fn no_power_failure_and_no_disk_fault_of_a_minority_loses_or_repeats_an_update()
     assert!(incidents.len() == 6 && incidents.values().all(|count| 10 * count >= seeds() as usize), "{incidents:?}");
 }
 
+#[test]
+fn a_replica_stops_if_the_disk_changes_a_received_snapshot_before_the_state_has_loaded_it() {
+    let mut world = durable(1, 3);
+    assert!(world.update(0));
+    world.end(1);
+    let disk = world.hosts.disks[&1].clone();
+    disk.sizes().keys().for_each(|name| disk.delete(name));
+    world.start(1);
+    let receiver = world.on(1);
+    let transfers = |world: &World| world.hosts.incidents.get(&Incident::Transfer).copied();
+    let before = transfers(&world);
+    // The receiver takes the disk's results only in its next run.
+    while !world.has_unpacked(receiver) {
+        for member in Vec::from_iter(world.processes.keys().copied()) {
+            world.run(member, usize::MAX, usize::MAX);
+            (0..world.process(member).sent.len()).for_each(|_| world.order(member));
+            world.finish_disk_work(member);
+        }
+    }
+    assert_eq!(transfers(&world), before);
+    let name = disk.sizes().into_keys().rfind(|name| name.starts_with("snapshot-")).expect("a snapshot");
+    disk.edit(&name, |bytes| bytes[0] ^= 4);
+    world.hosts.damaged.insert(1);
+
+    world.settle();
+    assert_ne!(world.on(1), receiver, "the replica must have stopped");
+    assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
+}
+
 /// Whether any of the first seeds fails after this change to its world.
 fn is_noticed(mutate: fn(&mut World)) -> bool {
     let fails = |seed| {

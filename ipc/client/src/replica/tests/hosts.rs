@@ -44,7 +44,7 @@ pub struct Hosts {
     pub directories: Directories,
     pub disks: BTreeMap<u32, Disk>,
     /// The nodes whose files were damaged after their last start.
-    damaged: BTreeSet<u32>,
+    pub damaged: BTreeSet<u32>,
     /// The nodes that have started without a state, and have not acknowledged a log since.
     empty: BTreeSet<u32>,
     /// The nodes whose disks were made to fail after their last start.
@@ -172,6 +172,12 @@ impl World {
             protocol.on_done(done, self.now);
         }
         Ok(())
+    }
+
+    /// Whether the disk has verified a received snapshot, and the process has yet to take that result.
+    pub fn has_unpacked(&self, member: Member) -> bool {
+        let mut results = self.processes[&member].disk.iter().flat_map(|disk| &disk.results);
+        results.any(|result| matches!(result, Ok(Done::Unpacked { .. })))
     }
 
     /// Lets the state write a part of its snapshot. Returns whether it is still in that method.
