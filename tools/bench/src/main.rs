@@ -57,6 +57,7 @@ use report::{Record, Report};
 use section::{Level, Need, Section};
 use session::Session;
 use side::Side;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -264,6 +265,7 @@ fn disturbance(watch: &others::Watch, during: &str) -> Option<String> {
 /// Measures one section into a report of its own.
 fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session) -> (Record, Report) {
     let (spec, start) = (section.spec(), Instant::now());
+    let machine = machine();
     session.screen.begin(spec.title, spec.estimate(extent));
     let mut part = Report { compared: session.corosync.is_some(), ..Report::default() };
     let unmet = spec.needs.iter().find_map(|need| match need {
@@ -300,6 +302,8 @@ fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session)
         seconds: start.elapsed().as_secs_f64(),
         complete: !part.failed && !part.skipped,
         notes: part.notes.clone(),
+        machine,
+        daemons: part.daemons.clone(),
     };
     (record, part)
 }
@@ -402,24 +406,30 @@ fn unix_time() -> u64 {
 
 fn new_report(cli: &Cli) -> Report {
     let extent = extent(cli, Section::Cpg);
-    let read = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
-    let cpu = read("/proc/cpuinfo");
-    let cpu = cpu.lines().find_map(|line| line.strip_prefix("model name")).unwrap_or("unknown");
-    let mut report = Report {
+    Report {
         format: 1,
         time: unix_time(),
         commit: commit(&cli.root),
+        machine: machine(),
         runs: extent.runs,
         seconds_per_size: extent.seconds,
         quick: extent.quick,
         ..Report::default()
-    };
+    }
+}
+
+/// Describes this host and its present load.
+fn machine() -> BTreeMap<String, String> {
+    let read = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
+    let cpu = read("/proc/cpuinfo");
+    let cpu = cpu.lines().find_map(|line| line.strip_prefix("model name")).unwrap_or("unknown");
     let processors = std::thread::available_parallelism().map_or(0, usize::from);
-    report.machine.insert("cpu".to_owned(), cpu.trim_start_matches([' ', '\t', ':']).to_owned());
-    report.machine.insert("processors".to_owned(), processors.to_string());
-    report.machine.insert("kernel".to_owned(), read("/proc/sys/kernel/osrelease"));
-    report.machine.insert("load_before".to_owned(), read("/proc/loadavg"));
-    report
+    BTreeMap::from([
+        ("cpu".to_owned(), cpu.trim_start_matches([' ', '\t', ':']).to_owned()),
+        ("processors".to_owned(), processors.to_string()),
+        ("kernel".to_owned(), read("/proc/sys/kernel/osrelease")),
+        ("load_before".to_owned(), read("/proc/loadavg")),
+    ])
 }
 
 fn commit(root: &Path) -> String {

@@ -55,6 +55,12 @@ pub struct Record {
     /// Whether the section neither failed nor skipped a case.
     pub complete: bool,
     pub notes: Vec<String>,
+    /// The machine on which the section ran. Empty in older reports, where [`Report::machine`] applies.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub machine: BTreeMap<String, String>,
+    /// The daemons of the run that measured the section. It is set together with `machine`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub daemons: BTreeMap<String, Facts>,
 }
 
 /// The version, scheduling class and client library of a daemon.
@@ -251,6 +257,14 @@ impl Report {
             (row.goal, row.met, row.baseline) = Default::default();
         }
         self
+    }
+
+    /// The machine of a section. A section that was measured again can differ from the report's first run.
+    pub fn machine_of<'a>(&'a self, record: &'a Record) -> &'a BTreeMap<String, String> {
+        if record.machine.is_empty() {
+            return &self.machine;
+        }
+        &record.machine
     }
 
     pub fn rows_of<'a>(&'a self, section: &'a str) -> impl Iterator<Item = &'a Row> {

@@ -1,9 +1,11 @@
 //! Formats results as text: one line for each result, and Markdown tables of all rows.
 
+use std::collections::BTreeMap;
+
 use crate::others::DISTURBED;
 use crate::plan::BESIDE;
 use crate::plot::distinct;
-use crate::report::{Report, Row, Samples};
+use crate::report::{Record, Report, Row, Samples};
 use crate::section::Section;
 
 /// A summary line says whether the goal is met only if its row has at least this many runs.
@@ -79,12 +81,27 @@ pub fn section(report: &Report, section: Section) -> String {
         text += &plain_deviation(report);
     }
     if let Some(record) = report.sections.get(section.key()) {
-        let method = record.method.clone().unwrap_or_else(|| runs(record.runs, record.seconds_per_size));
-        let incomplete = if record.complete { "" } else { " **Incomplete.**" };
-        text += &format!("\n{method}; {:.0} s in total, at commit {}.{incomplete}\n", record.seconds, record.commit);
-        text.extend(distinct(record.notes.iter()).iter().map(|note| format!("Note: {note}.\n")));
+        let mut origin = format!("commit {}", record.commit);
+        if is_from_another_run(report, record) {
+            origin += &format!(" on {}", host(report.machine_of(record)));
+        }
+        text += &footer(record, &origin);
     }
     text
+}
+
+/// How a section was measured, and its notes. `origin` names the commit, and perhaps the machine.
+pub fn footer(record: &Record, origin: &str) -> String {
+    let method = record.method.clone().unwrap_or_else(|| runs(record.runs, record.seconds_per_size));
+    let incomplete = if record.complete { "" } else { " **Incomplete.**" };
+    let mut text = format!("\n{method}; {:.0} s in total, at {origin}.{incomplete}\n", record.seconds);
+    text.extend(distinct(record.notes.iter()).iter().map(|note| format!("Note: {note}.\n")));
+    text
+}
+
+/// Whether the commit or the machine of a section differs from those of the report's first run.
+fn is_from_another_run(report: &Report, record: &Record) -> bool {
+    record.commit != report.commit || host(report.machine_of(record)) != host(&report.machine)
 }
 
 pub fn runs(count: usize, seconds: f64) -> String {
@@ -143,10 +160,15 @@ fn plain_deviation(report: &Report) -> String {
     text
 }
 
-/// One line about the machine.
+/// The CPU and the kernel of a machine.
+pub fn host(machine: &BTreeMap<String, String>) -> String {
+    let fact = |name: &str| machine.get(name).map_or("?", String::as_str);
+    format!("{}, {} CPUs, Linux {}", fact("cpu"), fact("processors"), fact("kernel"))
+}
+
+/// One line about the machine of the report's first run.
 pub fn machine(report: &Report) -> String {
-    let fact = |name: &str| report.machine.get(name).map_or("?", String::as_str);
-    format!("Machine: {}, {} CPUs, Linux {}.\n", fact("cpu"), fact("processors"), fact("kernel"))
+    format!("Machine: {}.\n", host(&report.machine))
 }
 
 /// The machine, the daemons, and notes that belong to no section.
@@ -167,6 +189,9 @@ fn head(report: &Report) -> String {
         let version =
             facts.version.trim_start_matches("Provided by ").trim_end_matches(", which follows the version above");
         text += &format!("{name}: {version}, {}.\n", facts.scheduling);
+    }
+    if report.sections.values().any(|record| is_from_another_run(report, record)) {
+        text += "The machine and the versions above are those of the first run. Later sections name their own.\n";
     }
     if !report.compared {
         text += "Not compared with corosync.\n";
