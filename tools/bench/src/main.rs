@@ -6,6 +6,7 @@
 //! comes, and then writes medians, ratios, a JSON file and plots. A *section* is a group of tests that `--only` can
 //! select.
 
+mod advantage;
 mod bare;
 mod chat;
 mod client;
@@ -28,6 +29,7 @@ mod output;
 mod plan;
 mod plot;
 mod process;
+mod reference;
 mod replica;
 mod report;
 mod resources;

@@ -1,24 +1,25 @@
 //! Saves and loads benchmark reports, and generates the documentation's tables and plots from the published report.
 //!
-//! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is `machine`, `tables`,
-//! `experiments`, the name of a table in [`summary`], or else the key of a section, which inserts its plot. The key
-//! `replica` inserts the whole section, so that its method stands beside its figures.
+//! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is one of these:
+//!
+//! - the name of a table in [`summary`];
+//! - `results-KEY`, for the other rows of the section KEY, with its method, commit and machine;
+//! - `other-results`, for the sections that are published only on request;
+//! - `experiments`, which shows a report of its own;
+//! - the key of a section, for its plot.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::report::Report;
 use crate::section::Section;
-use crate::{experiments, plot, summary, table};
+use crate::{experiments, plot, reference, summary, table};
 
 /// The directory of the published report and its plots, in the source tree.
 pub const PUBLISHED: &str = "docs/reference/performance";
 pub const JSON: &str = "bench.json";
-const PAGES: [&str; 3] = ["docs/concepts/PERFORMANCE.md", "docs/reference/BENCHMARKS.md", "README.md"];
-/// This page has the results that the pages above leave out, so that each result stands in one place.
-const APPENDIX: &str = "docs/reference/performance/TABLES.md";
-/// This page shows a report of its own.
-const EXPERIMENTS_PAGE: &str = "docs/concepts/EXPERIMENTS.md";
+const REFERENCE_PAGE: &str = "docs/reference/BENCHMARKS.md";
+const PAGES: [&str; 3] = ["docs/concepts/PERFORMANCE.md", REFERENCE_PAGE, "README.md"];
 const BEGIN: &str = "<!-- bench:";
 const END: &str = "<!-- /bench -->";
 
@@ -84,17 +85,13 @@ pub fn update_docs(root: &Path) -> Result<(), String> {
 
 /// Generates the pages, and the plots that `docs/concepts/PERFORMANCE.md` shows, without writing them.
 fn docs(root: &Path) -> Result<Files, String> {
-    let published = || load(&root.join(PUBLISHED).join(JSON)).map(Report::for_readers);
-    let (report, mut rest) = (published()?, published()?);
-    rest.rows.retain(|row| !summary::is_documented(row));
-    rest.rows.retain(|row| row.section != Section::Replica.key());
+    let report = load(&root.join(PUBLISHED).join(JSON))?.for_readers();
     let answers_path = root.join(PUBLISHED).join(experiments::NAME);
     let answers = load(&answers_path.with_extension("json"))?;
     let mut files = Files::new();
-    let others = [(APPENDIX, &rest), (EXPERIMENTS_PAGE, &answers)];
-    for (page, report) in PAGES.map(|page| (page, &report)).into_iter().chain(others) {
+    for page in PAGES {
         let path = root.join(page);
-        let text = fill(&read(&path)?, report).map_err(|why| format!("{page}: {why}"))?;
+        let text = fill(&read(&path)?, &report, &answers).map_err(|why| format!("{page}: {why}"))?;
         files.push((path, text));
     }
     let is_shown = |(plot, _): &(PathBuf, String)| {
@@ -106,13 +103,15 @@ fn docs(root: &Path) -> Result<Files, String> {
     Ok(files)
 }
 
-fn fill(page: &str, report: &Report) -> Result<String, String> {
+/// Replaces the blocks of a page. `answers` is the report of the experiments.
+fn fill(page: &str, report: &Report, answers: &Report) -> Result<String, String> {
     let mut parts = page.split(BEGIN);
     let mut text = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let name = part.split(' ').next().unwrap_or_default();
         let (_, rest) = part.split_once(END).ok_or_else(|| format!("block {name} does not end with {END}"))?;
-        text += &format!("{BEGIN}{name} -->\n\n{}\n\n{END}{rest}", block(name, report)?.trim());
+        let body = if name == experiments::NAME { experiments::markdown(answers) } else { block(name, report)? };
+        text += &format!("{BEGIN}{name} -->\n\n{}\n\n{END}{rest}", body.trim());
     }
     Ok(text)
 }
@@ -121,19 +120,20 @@ fn block(name: &str, report: &Report) -> Result<String, String> {
     if let Some(table) = summary::markdown(name, report) {
         return Ok(table);
     }
-    match (name, Section::all().find(|section| section.key() == name)) {
-        ("machine", _) => Ok(table::machine(report)),
-        (experiments::NAME, _) => Ok(experiments::markdown(report)),
-        ("tables", _) => Ok(table::markdown(report)),
-        (_, Some(Section::Replica)) if report.sections.contains_key(name) => {
-            Ok(table::section(report, Section::Replica))
-        }
-        (_, Some(section)) => Ok(match plot::svg(report, section) {
-            Some(_) => format!("![{}](../reference/performance/{name}.svg)", section.spec().title),
-            None => "Not measured in this result set.".to_owned(),
-        }),
-        (_, None) => Err(format!("there is no block {name}")),
+    if name == "other-results" {
+        return Ok(reference::other_sections(report));
     }
+    let find = |key: &str| {
+        Section::all().find(|section| section.key() == key).ok_or_else(|| format!("there is no block {name}"))
+    };
+    if let Some(key) = name.strip_prefix("results-") {
+        return Ok(reference::section(report, find(key)?));
+    }
+    let section = find(name)?;
+    if plot::svg(report, section).is_none() {
+        return Ok("Not measured in this result set.".to_owned());
+    }
+    Ok(format!("![{}](../reference/performance/{name}.svg)", section.spec().title))
 }
 
 #[cfg(test)]
@@ -149,19 +149,29 @@ mod tests {
     }
 
     #[test]
+    fn the_reference_page_has_one_block_for_each_published_section() {
+        let page = read(&evensong_lab::stage::root().join(REFERENCE_PAGE)).expect("the reference page");
+        for section in Section::all() {
+            let blocks = page.matches(&format!("{BEGIN}results-{} ", section.key())).count();
+            let is_published = section.runs_at(crate::section::Level::Publish);
+            assert_eq!(blocks, usize::from(is_published), "{}", section.key());
+        }
+    }
+
+    #[test]
     fn the_replica_block_has_the_method_beside_the_figures() {
         let mut report = Report::default();
         let mut row = crate::report::Row::new("replica", "one update on disk", "us", "");
         row.ours.push(250.0);
         let record = crate::report::Record { method: Some("On ext4".to_owned()), ..Default::default() };
         report.merge("replica", record, Report { rows: vec![row], ..Report::default() });
-        let text = block("replica", &report).expect("a known block");
+        let text = block("results-replica", &report).expect("a known block");
         assert!(text.contains("| one update on disk | 250 µs |\n\nOn ext4;"), "{text}");
     }
 
     #[test]
     fn only_well_formed_blocks_are_replaced() {
-        let fill = |page: &str| fill(page, &Report::default());
+        let fill = |page: &str| fill(page, &Report::default(), &Report::default());
         let filled = "a\n<!-- bench:cpg -->\n\nNot measured in this result set.\n\n<!-- /bench -->\nb";
         assert_eq!(fill("a\n<!-- bench:cpg -->old<!-- /bench -->\nb").as_deref(), Ok(filled));
         assert!(fill("<!-- bench:cpg --> prose <!-- bench:lat --><!-- /bench -->").is_err());

@@ -1,4 +1,5 @@
-//! Formats results as text: one line for each result, and Markdown tables of all rows.
+//! Formats results as text: one line for each result, and Markdown tables of all rows. These are for developers:
+//! they show the stored ratio, to which the goals refer. The manual's tables are in `summary` and `reference`.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,8 @@ pub const LIMIT: &str = "network's limit";
 
 /// The display form of a row or reference name. The names identify rows in saved reports, so they cannot change.
 pub fn label(name: &str) -> String {
-    const TERMS: [(&str, &str); 9] = [
+    const TERMS: [(&str, &str); 10] = [
+        ("static binary", "imitation of a static binary"),
         ("processor time of all daemons per message of 1400 B", "CPU time of all daemons per 1400 B message"),
         ("processor time of a daemon at rest in a ring", "CPU time of an idle daemon"),
         ("of datagrams lost", "packet loss"),
@@ -71,7 +73,7 @@ pub fn markdown(report: &Report) -> String {
 
 /// Formats a section: one table for each reference that its rows are compared with, followed by the section's method of
 /// measurement.
-pub fn section(report: &Report, section: Section) -> String {
+fn section(report: &Report, section: Section) -> String {
     let rows = || report.rows_of(section.key()).filter(|row| !row.plot_only);
     let mut text = String::new();
     for reference in distinct(rows().map(|row| &row.reference_name)) {
@@ -166,14 +168,9 @@ pub fn host(machine: &BTreeMap<String, String>) -> String {
     format!("{}, {} CPUs, Linux {}", fact("cpu"), fact("processors"), fact("kernel"))
 }
 
-/// One line about the machine of the report's first run.
-pub fn machine(report: &Report) -> String {
-    format!("Machine: {}.\n", host(&report.machine))
-}
-
 /// The machine, the daemons, and notes that belong to no section.
 fn head(report: &Report) -> String {
-    let mut text = machine(report);
+    let mut text = format!("Machine: {}.\n", host(&report.machine));
     if report.sections.is_empty() {
         text += &format!("Commit {}. {}.\n", report.commit, runs(report.runs, report.seconds_per_size));
     } else {

@@ -11,7 +11,7 @@ mod verdict;
 
 use crate::report::{Column, Record, Report, Row};
 use crate::session::Session;
-use crate::table::{short, value};
+use crate::table::{host, short, value};
 use questions::{Question, QUESTIONS};
 use verdict::Verdict;
 
@@ -99,11 +99,18 @@ fn cells(row: &Row) -> [String; 4] {
     [row.name.clone(), value(&row.reference, &row.unit), value(&row.ours, &row.unit), difference]
 }
 
-/// The questions and their answers, for the manual.
+/// The questions and their answers, for the manual. It shows no rates, because the sections of the benchmark have those
+/// of the same programs, from longer runs.
 pub fn markdown(report: &Report) -> String {
-    let section = |Question { key, text, earlier, today, .. }: &Question| {
-        let rows = String::from_iter(report.rows_of(key).map(|row| format!("| {} |\n", cells(row).join(" | "))));
-        format!("## {text}\n\n{earlier}\n\nToday: {today}\n\n| | without | with | difference |\n|---|---|---|---|\n{rows}\n")
-    };
-    QUESTIONS.iter().map(section).collect()
+    let mut text = "| question | setup | difference with the change |\n|---|---|---|\n".to_owned();
+    for question in &QUESTIONS {
+        let mut answers = Vec::new();
+        for row in report.rows_of(question.key) {
+            let [name, _, _, difference] = cells(row);
+            let figure = if row.unit == "msg/s" { format!("rate with {name}") } else { name };
+            answers.push(format!("{figure}: {difference}"));
+        }
+        text += &format!("| {} | {} | {} |\n", question.text, question.today, answers.join("; "));
+    }
+    text + &format!("\nMeasured at commit {} on {}.\n", report.commit, host(&report.machine))
 }
