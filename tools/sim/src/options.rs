@@ -309,6 +309,8 @@ impl Options {
         let held_up = 6 * u64::from(self.totem.token.unwrap_or(1000)) * MILLI;
         self.honour_safe = true;
         self.load.safe = 500_000;
+        // Hosts that have lost their state could reuse the id of a ring whose acknowledgements are still on their way.
+        self.wiped = 0;
         self.acknowledgement_link =
             Some(Link { loss: 50_000, reorder: 50_000, held_up, duplicate: 300_000, ..self.link });
         self
