@@ -30,7 +30,7 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         // This rule discards the incomplete messages of nodes that have left. Only a ring with corosync nodes needs it,
         // because an evensong node sends a message again from its start if a membership change interrupted it.
         Mutation::ForgetParts => (&[Profile::Plain], None),
-        Mutation::LastAcknowledgement => (&[Profile::Partition, Profile::Lossy], Some(Property::SafeDelivery)),
+        Mutation::LastAcknowledgement => (&[Profile::Partition], Some(Property::SafeDelivery)),
         Mutation::Congestion => (&[Profile::Congestion], Some(Property::StableMembership)),
         Mutation::FairScheduling => (&[Profile::Congestion], Some(Property::Starvation)),
         Mutation::Backpressure => (&[Profile::Readers], Some(Property::BoundedBacklog)),
@@ -52,7 +52,10 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
     };
     (0..most).find_map(|n| {
         let seed = first.wrapping_add(n);
-        let with = Options::draw(seed, profiles[n as usize % profiles.len()], None);
+        let mut with = Options::draw(seed, profiles[n as usize % profiles.len()], None);
+        if rule == Mutation::LastAcknowledgement {
+            with = with.with_safe_messages();
+        }
         let without = Options { rule_off: Some(rule), ..with.clone() };
         let outcome = run(without, 0).outcome;
         let failed = match (&outcome, check) {
