@@ -16,6 +16,7 @@ use crate::observation::Observation;
 use crate::output::SentinelOrders;
 use crate::run::Run;
 use crate::time::Span;
+use crate::wire::acknowledgement::is_acknowledgement;
 use crate::wire::frame::FrameType;
 
 mod budget;
@@ -477,8 +478,13 @@ fn all_nodes_deliver_a_safe_message_on_the_same_side_of_a_change() {
         let at = cluster.wire.iter().position(|(_, to, frame)| *to == 2 && frame[3] == kind as u8)?;
         cluster.wire.remove(at).map(|(_, _, frame)| frame)
     };
+    // An acknowledgement delivers the message before any change, so only runs that lose them cover both orders.
+    let step = |cluster: &mut Cluster, loses_acknowledgements: bool| {
+        cluster.wire.retain(|(_, _, frame)| !(loses_acknowledgements && is_acknowledgement(frame)));
+        cluster.run_for(DELAY);
+    };
     let mut before_change = 0;
-    for steps in 0..20 {
+    for (steps, loses_acknowledgements) in (0..20).flat_map(|steps| [(steps, false), (steps, true)]) {
         let mut cluster = Cluster::new(&[1, 2, 3]);
         cluster.run(500);
         for id in 1..=3 {
@@ -491,13 +497,14 @@ fn all_nodes_deliver_a_safe_message_on_the_same_side_of_a_change() {
         let request =
             Request::EvsMcastJoined { guarantee: Guarantee::Safe, payload: Payload::Caller { key: 0, len: 4 } };
         cluster.send(1, ClientId(1), request, b"safe");
-        cluster.run_for(Span(DELAY.0 * steps));
+        (0..steps).for_each(|_| step(&mut cluster, loses_acknowledgements));
         let token = loop {
             match frame_to_second(&mut cluster, FrameType::Token) {
                 Some(token) => break token,
-                None => cluster.run_for(DELAY),
+                None => step(&mut cluster, loses_acknowledgements),
             }
         };
+        cluster.wire.retain(|(_, _, frame)| !(loses_acknowledgements && is_acknowledgement(frame)));
         cluster.feed(3, Input::Stop);
         cluster.nodes.remove(&3);
         let leave = frame_to_second(&mut cluster, FrameType::Join).expect("node 3 leaves");
@@ -508,7 +515,7 @@ fn all_nodes_deliver_a_safe_message_on_the_same_side_of_a_change() {
         let seen = cluster.take(1);
         assert_eq!(seen, cluster.take(2), "after {steps} steps");
         assert_eq!(seen.len(), 3, "{seen:?}");
-        before_change += u32::from(seen[0] == "safe");
+        before_change += u32::from(loses_acknowledgements && seen[0] == "safe");
     }
     // The runs must cover both orders: the message before the configuration change, and after it.
     assert!((1..20).contains(&before_change), "{before_change}");

@@ -37,6 +37,17 @@ fn the_announced_window_is_not_taken_for_a_fixed_one() {
     assert_eq!(node.shared.negotiation.features().adaptive_window, Some(3000));
 }
 
+/// Node 1 keeps the token briefly for further messages.
+fn run_until_token_leaves(cluster: &mut Cluster) {
+    for _ in 0..1000 {
+        if cluster.wire.iter().any(|(_, to, frame)| *to == 2 && frame[3] == FrameType::Token as u8) {
+            return;
+        }
+        cluster.run_for(Span(10_000));
+    }
+    panic!("node 1 has kept the token for 10 ms");
+}
+
 /// A sender obeys a window limit in the token only if a member has set it. Feedback that no member renews disappears
 /// from the token.
 #[test]
@@ -47,8 +58,7 @@ fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
         let mut cluster = Cluster::new(&[1, 2]);
         flood(&mut cluster);
         cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
-        // The sender keeps the token briefly for further messages; let that timer expire.
-        cluster.run_for(Span(110_000));
+        run_until_token_leaves(&mut cluster);
         let decode = |bytes: &Bytes| {
             let header = FrameHeader::decode(bytes).ok().filter(|header| header.kind == FrameType::Token)?;
             Token::decode(bytes, header.order).ok().map(|token| (token, header.order))
@@ -71,7 +81,7 @@ fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
         assert_eq!(cluster.nodes[&1].stats().window.bytes == 30_000, node == NodeId(2), "only members may set a limit");
         cluster.run(2);
         cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
-        cluster.run_for(Span(110_000));
+        run_until_token_leaves(&mut cluster);
         let (token, _) = cluster.wire.iter().find_map(|(_, _, bytes)| decode(bytes)).expect("the token circulates");
         assert_eq!((token.limit, token.light), (None, NodeId(0)));
     }
