@@ -275,7 +275,7 @@ impl<S: Source> LoopState<S> {
                 // The client has no callback for this event.
                 Ok(Next::Event(Ok(None))) => continue,
                 Ok(Next::Event(Err(malformed))) => return Step::Return(malformed),
-                Ok(Next::Wait) => return Step::Wait(source.connection().fd()),
+                Ok(Next::Wait) => return Step::Wait(source.connection().fd_for_blocking_dispatch()),
                 Ok(Next::Done) => return Step::Return(Status::Ok),
                 Err(error) => {
                     // Another thread may have finalized the handle since the check above, which ends the connection.

@@ -9,9 +9,10 @@ use crate::sys;
 
 #[derive(Default)]
 pub struct Activity {
-    /// Whether a request was sent since the last `take_sent`. Sending checks that the daemon is alive, so a dispatch
-    /// call can skip that check.
+    /// Whether a request was sent since the last `may_skip_liveness_check`.
     sent: AtomicBool,
+    /// Whether the program has asked for the descriptor. This flag is never cleared, so no update of it can be lost.
+    is_descriptor_shared: AtomicBool,
     /// The thread that dispatched last ([`sys::thread_id`]), or 0 if no thread has dispatched yet.
     dispatcher: AtomicUsize,
     /// Messages sent since the event queue was last drained, up to 2.
@@ -28,9 +29,21 @@ impl Activity {
         }
     }
 
-    /// Returns whether a request was sent since the previous `take_sent`.
     #[inline]
-    pub fn take_sent(&self) -> bool {
+    pub fn note_shared_descriptor(&self) {
+        self.is_descriptor_shared.store(true, Relaxed);
+    }
+
+    /// Whether a dispatch call that finds no event can save the system call that checks whether the daemon is alive.
+    ///
+    /// Sending makes that check at intervals, so a program that has sent since its previous dispatch call will notice
+    /// the daemon's end soon enough. That does not hold for a program that has the descriptor. The hangup wakes an
+    /// edge-triggered waiter only once, so the dispatch call that follows must report it.
+    #[inline]
+    pub fn may_skip_liveness_check(&self) -> bool {
+        if self.is_descriptor_shared.load(Relaxed) {
+            return false;
+        }
         let sent = self.sent.load(Relaxed);
         if sent {
             self.sent.store(false, Relaxed);

@@ -76,9 +76,17 @@ impl Connection {
         }
     }
 
-    /// The descriptor to poll: readable while an event is pending or the connection has ended.
+    /// The descriptor to poll: readable while an event is pending or the connection has ended. From now on, each
+    /// dispatch call that runs out of events checks whether the connection has ended, which takes a system call.
     #[inline]
     pub fn fd(&self) -> RawFd {
+        self.channel.activity.note_shared_descriptor();
+        self.channel.fd()
+    }
+
+    /// The same descriptor, only for the level-triggered wait that [`Next::Wait`](crate::Next::Wait) asks for.
+    #[inline]
+    pub fn fd_for_blocking_dispatch(&self) -> RawFd {
         self.channel.fd()
     }
 
@@ -105,7 +113,7 @@ impl Connection {
 
     /// Waits until the descriptor is readable, a signal arrives or `timeout` has passed.
     pub fn wait(&self, timeout: Duration) {
-        sys::poll_in(self.fd(), timeout);
+        sys::poll_in(self.channel.fd(), timeout);
     }
 
     /// Waits until the daemon has taken requests or `timeout` has passed. It may return early.
@@ -205,6 +213,7 @@ impl Connection {
 
 impl AsFd for Connection {
     fn as_fd(&self) -> BorrowedFd<'_> {
+        self.channel.activity.note_shared_descriptor();
         self.channel.as_fd()
     }
 }

@@ -169,15 +169,16 @@ impl EventQueue {
         Ok((Claim::Nothing, target))
     }
 
-    /// Fails if the daemon is gone. To save system calls, a client that sends between its dispatch calls polls the
-    /// socket only once per tick of the coarse clock.
+    /// Fails if the daemon is gone. To save system calls, a client that sends between its dispatch calls, and has not
+    /// asked for the descriptor, polls the socket only once per tick of the coarse clock.
     #[inline]
     fn check_liveness(&mut self, channel: &Channel) -> Result<(), Status> {
         if channel.is_disconnected() {
             return Err(Status::Library);
         }
-        let (sent, now) = (channel.activity.take_sent(), sys::coarse_now());
-        if sent && now == self.liveness_checked {
+        let may_skip = channel.activity.may_skip_liveness_check();
+        let now = sys::coarse_now();
+        if may_skip && now == self.liveness_checked {
             return Ok(());
         }
         self.liveness_checked = now;

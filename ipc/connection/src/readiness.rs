@@ -119,7 +119,7 @@ pub fn is_idle(channel: &Channel) -> bool {
     control.event_tail().load(Ordering::Relaxed) == control.event_head().load(Ordering::Relaxed)
         && control.event_polling().load(Ordering::Relaxed) != 0
         && control.event_armed().load(Ordering::Relaxed) != 0
-        && channel.activity.take_sent()
+        && channel.activity.may_skip_liveness_check()
         && !channel.is_disconnected()
 }
 

@@ -64,6 +64,23 @@ fn is_readable(connection: &Connection) -> bool {
     crate::sys::poll_in(connection.fd(), std::time::Duration::ZERO) != 0
 }
 
+/// The hangup wakes an edge-triggered waiter only once. The earlier dispatch call and the request select the paths on
+/// which a program without the descriptor saves the check.
+#[test]
+fn a_program_that_has_the_descriptor_learns_of_the_hangup_from_its_next_dispatch_call() {
+    for mode in [Mode::All, Mode::OneNonblocking] {
+        let (daemon, connection) = connect();
+        let dispatch = || Dispatch::new(&connection, mode).next_event::<Event>().err();
+        Control(&daemon.memory).event_armed().store(1, Ordering::Release);
+        assert!(!is_readable(&connection));
+        assert_ne!(dispatch(), Some(Status::Library));
+
+        connection.channel.activity.note_request();
+        daemon.socket.shutdown(std::net::Shutdown::Both).expect("a hangup");
+        assert_eq!(dispatch(), Some(Status::Library), "{mode:?}");
+    }
+}
+
 #[test]
 fn borrowed_events_survive_many_laps_of_the_ring_buffer() {
     let (mut daemon, connection) = connect();

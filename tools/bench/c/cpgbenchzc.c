@@ -7,7 +7,6 @@
  */
 #include "bench.h"
 #include <corosync/cpg.h>
-#include <poll.h>
 
 static uint32_t own_node, own_pid;
 static uint64_t delivered;
@@ -32,14 +31,10 @@ static void confchg(cpg_handle_t handle, const struct cpg_name *group, const str
 		joined |= joiners[i].pid == own_pid && joiners[i].nodeid == own_node;
 }
 
-/* Waits up to 100 ms for an event, and dispatches all pending ones. */
+/* Dispatches after a short sleep. Like upstream's program, this one never asks for the descriptor. */
 static void wait_and_dispatch(const struct bench_options *options, cpg_handle_t handle)
 {
-	struct pollfd entry;
-
-	entry.events = POLLIN;
-	bench_check(options, "cpg_fd_get", cpg_fd_get(handle, &entry.fd));
-	poll(&entry, 1, 100);
+	usleep(100);
 	bench_check(options, "cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ALL));
 }
 

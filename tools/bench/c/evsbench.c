@@ -18,7 +18,6 @@
 #define BENCH_SIZE_MAX (1023u * 1024)
 #include "bench.h"
 #include <arpa/inet.h>
-#include <poll.h>
 #ifndef GENERATION
 #define GENERATION 140
 #endif
@@ -106,14 +105,10 @@ static void start(const struct bench_options *options, const char *title, const 
 	bench_check(options, call, (cs_error_t)code);
 }
 
-/* Waits up to 100 ms for an event, and dispatches all pending ones. */
+/* Dispatches after a short sleep. Like upstream's program, this one never asks for the descriptor. */
 static void wait_and_dispatch(const struct bench_options *options, evs_handle_t handle)
 {
-	struct pollfd entry;
-
-	entry.events = POLLIN;
-	bench_check(options, "evs_fd_get", (cs_error_t)evs_fd_get(handle, &entry.fd));
-	poll(&entry, 1, 100);
+	usleep(100);
 	bench_check(options, "evs_dispatch", (cs_error_t)evs_dispatch(handle, EVS_DISPATCH_ALL));
 }
 
