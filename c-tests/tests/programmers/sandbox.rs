@@ -145,15 +145,15 @@ fn running_nodes_are_split_and_healed_again_and_again() {
     host.expect("split 4", 1, "nodes 1 to 3");
     host.expect("split 3 2 1", 1, "no node for the other side");
     for _ in 0..3 {
-        host.expect("split 3", 0, "Nodes [1, 2] share a ring.\nNodes [3] share a ring.");
-        host.expect("heal", 0, "Nodes [1, 2, 3] share a ring.");
+        host.expect("split 3", 0, "There is a ring of nodes 1 and 2.\nThere is a ring of node 3.");
+        host.expect("heal", 0, "There is a ring of nodes 1, 2 and 3.");
         host.expect("pause 3", 0, "was out of the ring after");
         host.expect("resume 3", 0, "[1, 2, 3]");
     }
-    host.expect("split 1 3", 0, "Nodes [2] share a ring.");
+    host.expect("split 1 3", 0, "There is a ring of node 2.");
     host.expect("run 2 evensong status", 2, "1 of 3 nodes online");
     host.expect("run 2 evensong status", 2, "After a split, run: evensong sandbox heal");
-    host.expect("restart 3", 0, "the ring of [1, 3]");
+    host.expect("restart 3", 0, "the ring of nodes 1 and 3");
     host.expect("heal", 0, "[1, 2, 3]");
 }
 

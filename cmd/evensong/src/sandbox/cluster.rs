@@ -277,7 +277,7 @@ impl<'a> Cluster<'a> {
 
     fn wait_for_join(&mut self, node: u32) -> Result<String, String> {
         let ring = self.settle()?.into_iter().find(|ring| ring.contains(&node)).unwrap_or_default();
-        Ok(format!("Node {node} is in the ring of {ring:?}.\n"))
+        Ok(format!("Node {node} is in the ring of {}.\n", name_nodes(&ring)))
     }
 
     /// Tells each active node which packets to drop, waits until the active nodes on each side of a split share a ring,
@@ -295,7 +295,7 @@ impl<'a> Cluster<'a> {
         }
         for (node, ring) in members() {
             let mut watch = None;
-            self.poll(node, &format!("has no ring of {ring:?}"), start, |daemon| {
+            self.poll(node, &format!("has no ring of {}", name_nodes(ring)), start, |daemon| {
                 watch = watch.take().or_else(|| daemon.watch_quorum().ok());
                 let watch = watch.as_mut()?;
                 let mut verdicts = std::iter::from_fn(|| watch.recv_timeout(POLL).ok().flatten());
@@ -349,9 +349,19 @@ impl<'a> Cluster<'a> {
     }
 }
 
-fn describe_rings(rings: &[Vec<u32>]) -> String {
-    match rings {
-        [] => "No node is running.\n".to_owned(),
-        _ => String::from_iter(rings.iter().map(|ring| format!("Nodes {ring:?} share a ring.\n"))),
+/// Names nodes for a sentence: "node 3", or "nodes 1, 2 and 4".
+fn name_nodes(nodes: &[u32]) -> String {
+    let numbers = Vec::from_iter(nodes.iter().map(u32::to_string));
+    match numbers.as_slice() {
+        [] => "no node".to_owned(),
+        [only] => format!("node {only}"),
+        [others @ .., last] => format!("nodes {} and {last}", others.join(", ")),
     }
+}
+
+fn describe_rings(rings: &[Vec<u32>]) -> String {
+    if rings.is_empty() {
+        return "No node is running.\n".to_owned();
+    }
+    String::from_iter(rings.iter().map(|ring| format!("There is a ring of {}.\n", name_nodes(ring))))
 }

@@ -216,7 +216,7 @@ fn answer(mut stream: &UnixStream, cluster: &mut Cluster<'_>) -> bool {
         "heal" => cluster.heal(),
         "check" => cluster.check(node).map(|()| String::new()),
         "stop" => Ok(String::new()),
-        _ => Err(format!("The sandbox does not know the request {verb:?}")),
+        _ => Err(format!("The sandbox does not know the request `{}`", verb.escape_debug())),
     };
     // A write error is ignored, because the requester may have been interrupted.
     let _ = stream.write_all(outcome.map_or_else(|text| format!("-{text}"), |text| format!("+{text}")).as_bytes());
