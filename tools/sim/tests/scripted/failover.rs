@@ -256,7 +256,7 @@ fn a_large_ring_survives_the_longest_documented_outage() {
 
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
-fn a_large_ring_removes_a_node_that_loses_30_percent() {
+fn service_continues_in_a_large_ring_while_a_node_loses_30_percent() {
     let (percent, _, removed) = LARGE.measure_fault(NodeFault::Loss(30, Direction::In), 60_000);
     assert!(percent >= 75, "{percent} %, removed: {removed}");
 }
