@@ -606,8 +606,10 @@ cs_error_t evensong_replica_stop_waiting(evensong_replica_handle_t handle);
  *
  * # Errors
  *
- * - `CS_ERR_TIMEOUT`: The outcome is unknown: the update takes effect once or never. Read before you repeat it, or
- *   make updates idempotent. After any other error, the update never takes effect.
+ * - `CS_ERR_TIMEOUT`: The outcome is unknown: the update takes effect once or never, perhaps after this error. To
+ *   find out, repeat `evensong_replica_read` on the same handle until it succeeds. If that state lacks the update, you
+ *   can repeat it. A local read, or a read on another replica, does not settle the outcome. An idempotent update needs
+ *   no such check. After any other error, the update never takes effect.
  * - `CS_ERR_TRY_AGAIN`: The replica is not ready, for example without quorum. The call can then fail at once, so wait
  *   with `evensong_replica_wait_ready` before you repeat it.
  * - `CS_ERR_TOO_BIG`: `len` exceeds `EVENSONG_REPLICA_UPDATE_MAX`.
