@@ -68,6 +68,14 @@ for node in "${nodes[@]}"; do
 		grep evensong/current/libcpg /proc/$(pidof pacemakerd)/maps'
 done
 
+step 'change the section evensong through pcs'
+on node1 "echo '$(block RECONFIGURE 'Tune failover')' >>/etc/corosync/corosync.conf
+	$(manual RECONFIGURE 'Change a file that pcs manages')"
+eventually on node2 'evensong status | grep -i "failure timeout 1"'
+on node1 "sed -i '/^evensong {/,/^}/d' /etc/corosync/corosync.conf
+	$(manual RECONFIGURE 'Change a file that pcs manages')"
+eventually on node2 'evensong status | grep -i "failure timeout [78]"'
+
 step 'reboot'
 maintain node1 evensong restart_container node1
 
