@@ -98,3 +98,25 @@ fn the_last_moments_of_a_promise_leave_its_holder_the_whole_margin() {
         }
     }
 }
+
+/// A node that steps down keeps a reinstated member. If it did not, it could end every new ring in its first rotation.
+#[test]
+fn a_member_stays_reinstated_until_the_second_visit_of_the_new_token() {
+    let mut leases = host();
+    let is_reinstated = |leases: &Leases| leases.get(NodeId(3)).expect("a member").reinstated;
+    leases.reject(NodeId(3), Cause::Outvoted(TIMEOUT), at(21));
+    leases.reinstate(&[1, 2, 3].map(NodeId), at(22));
+
+    let members = [1, 2, 3].map(|id| (NodeId(id), RUN)).to_vec();
+    let ring = RingId { rep: NodeId(1), seq: 12 };
+    leases.watch(Agreement { ring, terms: TERMS, members }, NodeId(1), at(23));
+
+    let mut env = Env::new(&crate::config::NodeConfig::default());
+    env.now = at(23);
+    let mut token = Token::first(ring, Seq(0));
+    let reach = Reach { received: Seq(0), deliverable: Seq(0) };
+    leases.on_visit(&mut token, reach, &env);
+    assert!(is_reinstated(&leases));
+    leases.on_visit(&mut token, reach, &env);
+    assert!(!is_reinstated(&leases));
+}

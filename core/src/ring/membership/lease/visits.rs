@@ -31,6 +31,7 @@ struct Visit {
 /// The visits of one ring's token. Recording one takes constant time.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Visits {
+    count: u64,
     last: Option<Visit>,
     /// The last productive visit: this node had all frames and no safe message was stuck, or it could deliver more
     /// frames. After a late rotation, those must include the `backlog`.
@@ -50,6 +51,7 @@ impl Visits {
     /// Records a visit. Returns whether it is productive.
     #[inline]
     pub fn record(&mut self, token: &mut Token, me: NodeId, reach: Reach, now: Instant) -> bool {
+        self.count += 1;
         // The first visit is compared with itself, as if nothing had changed and no promise had been made.
         let visit = Visit { at: now, sent: reach.deliverable, deliverable: reach.deliverable, has_promised: false };
         let previous = self.last.unwrap_or(visit);
@@ -96,6 +98,11 @@ impl Visits {
             self.productive = now;
         }
         is_productive
+    }
+
+    #[inline]
+    pub fn count(&self) -> u64 {
+        self.count
     }
 
     /// The token's sequence number after the last visit.
