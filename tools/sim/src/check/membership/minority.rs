@@ -12,7 +12,8 @@
 //! 2. *R* or a later ring of the node has a member without fast membership.
 //! 3. The node's daemon is paused, or has resumed within the time that the contract allows.
 //! 4. The node has installed a later ring, and waits for its quorum device.
-//! 5. A member of the majority's ring has just booted or, if there is no quorum provider, just restarted.
+//! 5. A member of the majority's ring has just booted. The same holds if it has just restarted, and that ring cannot
+//!    withhold quorum: there is no quorum provider, or the ring has a member without fast membership.
 
 use std::time::Duration;
 
@@ -134,11 +135,10 @@ impl MinorityFirst {
         };
         let Some(earlier) = self.quorate_in(checker, at).filter(|earlier| *earlier < later) else { return Ok(()) };
         let (ring, majority, host) = (&checker.configs[earlier], &checker.configs[later], &hosts[at]);
+        let has_classic_member =
+            |config: &Config| hosts.iter().any(|other| !other.is_capable() && config.members.contains(&other.id));
         // Exception 2: a configuration of this host has a member without fast membership.
-        let is_classic = |config: &Config| {
-            config.members.contains(&host.id)
-                && hosts.iter().any(|other| !other.is_capable() && config.members.contains(&other.id))
-        };
+        let is_classic = |config: &Config| config.members.contains(&host.id) && has_classic_member(config);
         // Exception 3. The scenarios check that a node which reaches a peer needs no extension.
         let grace_end = |resumed: u64| {
             let pause = Duration::from_nanos(resumed.saturating_sub(host.paused_at));
@@ -146,9 +146,11 @@ impl MinorityFirst {
         };
         // Exception 5.
         let has_void_promises = |member: &Host| {
-            let (ended, time) = match self.has_provider {
-                true => (member.lost_power_at, self.bounds.expiry()),
-                false => (member.ended_at, restart_without_provider(self.bounds)),
+            let can_withhold_quorum = self.has_provider && !has_classic_member(majority);
+            let (ended, time) = if can_withhold_quorum {
+                (member.lost_power_at, self.bounds.expiry())
+            } else {
+                (member.ended_at, restart_without_provider(self.bounds))
             };
             majority.members.contains(&member.id) && ended.is_some_and(|at| now < at + nanos(time))
         };
