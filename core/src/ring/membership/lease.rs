@@ -74,10 +74,11 @@ pub struct Member {
     pub rejected: Option<Cause>,
     /// Whether the member is known not to rely on this node's promises any more.
     pub released: bool,
-    /// Whether the member was rejected, but a classic gather has included it in the ring that is being formed. Its
-    /// promise may have lapsed, and the new ring's token proves a new one only at its second visit. The flag therefore
-    /// stays until that visit. It must not stay longer, or a ring could count its votes on a lease that has expired.
+    /// Whether the member was rejected, but a classic gather has included it in the ring that is being formed.
     pub reinstated: bool,
+    /// Whether the member's promise had lapsed when the watched ring's token first arrived. Only the second visit proves
+    /// a new promise, and clears this flag. No ring counts its votes before that visit.
+    pub awaits_second_visit: bool,
     /// Whether a ring without the member has counted its votes, so that no quorum depends on the member's promises.
     is_replaced: bool,
     /// The flags of the member's last status.
@@ -174,12 +175,12 @@ impl Leases {
                 if has_stayed {
                     member.since = before.since;
                     member.lease_until = before.lease_until;
-                    member.reinstated = before.reinstated;
                 } else {
                     // A restarted daemon keeps the promises of its predecessor, until it has made one on this ring.
                     member.lease_until = before.lease_until.min(now + agreement.terms.lease());
                 }
             }
+            member.awaits_second_visit = self.lapses_at(&member, agreement.terms) <= now;
             self.members.insert(node, member);
         }
 
@@ -271,16 +272,16 @@ impl Leases {
         self.promises.on_token(self.visits.promised() + terms.promise());
         self.outdated = true;
         if self.visits.count() == 2 {
-            self.end_reinstatement();
+            self.on_second_visit();
         }
         is_productive
     }
 
-    /// The token has passed every member once, so a reinstated one has had its chance to make a promise.
+    /// The token has passed every member once, so each has had its chance to make a promise.
     #[cold]
-    fn end_reinstatement(&mut self) {
+    fn on_second_visit(&mut self) {
         for member in self.members.values_mut() {
-            member.reinstated = false;
+            member.awaits_second_visit = false;
         }
     }
 

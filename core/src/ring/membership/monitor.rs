@@ -568,6 +568,11 @@ impl Monitor {
         if member.reinstated || member.is_hung(terms, now) {
             return false;
         }
+        // Rejecting a member that answers would end every new ring in its first rotation, before the token has renewed
+        // the lease. One that does not answer gets no such time, because sbd needs the ring without it.
+        if member.awaits_second_visit && !member.responses.is_missing() {
+            return false;
+        }
         let has_just_missed = member.responses.has_missed_within(terms.late(), now);
         let horizon = if has_just_missed { now + terms.late() } else { now };
         self.leases.lapses_at(member, terms) <= horizon

@@ -255,7 +255,10 @@ impl Membership {
     }
 
     /// Starts to form a merged ring. Only its proposer has a `deadline`.
-    fn begin_merge(&mut self, members: Vec<NodeId>, deadline: Option<Instant>, env: &Env) {
+    fn begin_merge(&mut self, mut members: Vec<NodeId>, deadline: Option<Instant>, env: &Env) {
+        // Only a damaged frame names node id 0, and no gather proposes it.
+        members.retain(|node| *node != NodeId(0));
+
         let Env { me, now, .. } = *env;
         let rank = |node| if self.shares_ring(node) { Some(self.rank()) } else { self.peers[node].candidacy.rank(now) };
         let first_host = members.iter().copied().max_by_key(|node| (rank(*node), Reverse(*node)));

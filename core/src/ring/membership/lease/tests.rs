@@ -99,14 +99,11 @@ fn the_last_moments_of_a_promise_leave_its_holder_the_whole_margin() {
     }
 }
 
-/// A node that steps down keeps a reinstated member. If it did not, it could end every new ring in its first rotation.
+/// A node that steps down keeps such a member. If it did not, it could end every new ring in its first rotation.
 #[test]
-fn a_member_stays_reinstated_until_the_second_visit_of_the_new_token() {
+fn a_member_whose_promise_has_lapsed_is_awaited_until_the_second_visit_of_the_new_token() {
     let mut leases = host();
-    let is_reinstated = |leases: &Leases| leases.get(NodeId(3)).expect("a member").reinstated;
-    leases.reject(NodeId(3), Cause::Outvoted(TIMEOUT), at(21));
-    leases.reinstate(&[1, 2, 3].map(NodeId), at(22));
-
+    let awaited = |leases: &Leases| leases.nodes(|member| member.awaits_second_visit);
     let members = [1, 2, 3].map(|id| (NodeId(id), RUN)).to_vec();
     let ring = RingId { rep: NodeId(1), seq: 12 };
     leases.watch(Agreement { ring, terms: TERMS, members }, NodeId(1), at(23));
@@ -116,7 +113,7 @@ fn a_member_stays_reinstated_until_the_second_visit_of_the_new_token() {
     let mut token = Token::first(ring, Seq(0));
     let reach = Reach { received: Seq(0), deliverable: Seq(0) };
     leases.on_visit(&mut token, reach, &env);
-    assert!(is_reinstated(&leases));
+    assert_eq!(awaited(&leases), [NodeId(3)]);
     leases.on_visit(&mut token, reach, &env);
-    assert!(!is_reinstated(&leases));
+    assert_eq!(awaited(&leases), []);
 }
