@@ -1,4 +1,5 @@
-# Runs the commands in docs/operating/FIRST-CLUSTER.md and docs/operating/RECONFIGURE.md, and checks their effects.
+# Runs the commands in docs/operating/FIRST-CLUSTER.md and docs/operating/RECONFIGURE.md, and checks their effects. The
+# cluster then runs the table example through a reboot.
 
 nodes=(node1 node2 node3)
 conf=/etc/corosync/corosync.conf
@@ -70,3 +71,31 @@ change '/192.0.2.2/a }\nnode {\nnodeid: 3\nname: node3\nring0_addr: 192.0.2.3'
 on node2 'corosync-quorumtool | grep "^Expected votes: *3"'
 on node3 'systemctl enable --now corosync'
 is_healthy "${nodes[@]}"
+
+# start_tables: runs examples/table.c with a directory on each node. It reads /run/typed, and answers in /run/answers.
+start_tables() {
+	local node
+	for node in "${nodes[@]}"; do
+		on "$node" 'touch /run/typed
+			systemd-run -u table -p StandardOutput=file:/run/answers sh -c "tail -f /run/typed | /root/table /var/lib/table"'
+	done
+}
+# answers NODE LINE ANSWER: types the line into the node's table until that is its latest answer
+answers() { eventually on "$1" "echo '$2' >>/run/typed; sleep 0.5; tail -n 1 /run/answers | grep -x '$3'"; }
+
+step 'the table example keeps its rows through a reboot of all nodes'
+for node in "${nodes[@]}"; do
+	on "$node" 'apt install --no-install-recommends /mnt/libevensong*.deb
+		cc -o ~/table /mnt/clone/examples/table.c $(pkg-config --cflags --libs libevensong_replica)'
+done
+start_tables
+answers node1 'colour red' 'added\|replaced'
+answers node2 'shape round' 'added\|replaced'
+for node in "${nodes[@]}"; do power_off "$node"; done
+for node in "${nodes[@]}"; do boot "$node"; done
+is_healthy "${nodes[@]}"
+start_tables
+for node in "${nodes[@]}"; do
+	answers "$node" colour red
+	answers "$node" shape round
+done
