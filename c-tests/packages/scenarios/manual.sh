@@ -77,7 +77,7 @@ start_tables() {
 	local node
 	for node in "${nodes[@]}"; do
 		on "$node" 'touch /run/typed
-			systemd-run -u table -p StandardOutput=file:/run/answers sh -c "tail -f /run/typed | /root/table /var/lib/table"'
+			systemd-run -u table -p StandardOutput=file:/run/answers sh -c "tail -f /run/typed | $HOME/table /var/lib/table"'
 	done
 }
 # answers NODE LINE ANSWER: types the line into the node's table until that is its latest answer
