@@ -3,6 +3,7 @@
  * They use the socket protocol of that version with the same system calls: they read a reply after each message, and
  * make two polls and two reads for each event.
  */
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
@@ -76,13 +77,6 @@ evs_error_t evs_finalize(evs_handle_t handle)
 {
 	(void)handle;
 	return close(old_sockets[OLD_CALLS]) == 0 && close(old_sockets[OLD_EVENTS]) == 0 ? EVS_OK : EVS_ERR_LIBRARY;
-}
-
-evs_error_t evs_fd_get(evs_handle_t handle, int *fd)
-{
-	(void)handle;
-	*fd = old_sockets[OLD_EVENTS];
-	return EVS_OK;
 }
 
 static evs_error_t old_groups(uint32_t id, struct evs_group *groups, int count)
