@@ -102,10 +102,10 @@ fn an_ordinary_user_runs_kills_restarts_and_pauses_nodes() {
     host.expect("run 1 evensong status", 3, "node3 is offline");
     host.expect("run 1 evensong status", 3, "To bring it back, run: evensong sandbox restart 3");
     host.expect("run 3 evensong status", 1, "evensong sandbox restart 3");
-    host.expect("restart 3", 0, "[1, 2, 3]");
+    host.expect("restart 3", 0, "nodes 1, 2 and 3");
     host.expect("pause 1", 0, "was out of the ring after");
     host.await_output("run 2 evensong status", "After a pause: evensong sandbox resume 1");
-    host.expect("resume 1", 0, "[1, 2, 3]");
+    host.expect("resume 1", 0, "nodes 1, 2 and 3");
     host.expect("run 4 true", 1, "nodes 1 to 3");
     host.expect("run 1 no-such-program", 1, "Cannot run no-such-program");
     host.expect("stop", 0, "");
@@ -132,7 +132,7 @@ fn a_daemon_that_a_signal_has_stopped_is_resumed_as_advised() {
     let daemon = pids.find(is_its_daemon).expect("the daemon of node 3");
     kill(Pid::from_raw(daemon), Signal::SIGSTOP).expect("the daemon exists");
     host.await_output("run 1 evensong status", "To let it continue, run: evensong sandbox resume 3");
-    host.expect("resume 3", 0, "[1, 2, 3]");
+    host.expect("resume 3", 0, "nodes 1, 2 and 3");
     host.await_output("run 1 evensong status", "3 of 3 nodes online");
     assert!(!host.output("run 1 evensong status").1.contains("To let it continue"));
 }
@@ -148,13 +148,13 @@ fn running_nodes_are_split_and_healed_again_and_again() {
         host.expect("split 3", 0, "There is a ring of nodes 1 and 2.\nThere is a ring of node 3.");
         host.expect("heal", 0, "There is a ring of nodes 1, 2 and 3.");
         host.expect("pause 3", 0, "was out of the ring after");
-        host.expect("resume 3", 0, "[1, 2, 3]");
+        host.expect("resume 3", 0, "nodes 1, 2 and 3");
     }
     host.expect("split 1 3", 0, "There is a ring of node 2.");
     host.expect("run 2 evensong status", 2, "1 of 3 nodes online");
     host.expect("run 2 evensong status", 2, "After a split, run: evensong sandbox heal");
     host.expect("restart 3", 0, "the ring of nodes 1 and 3");
-    host.expect("heal", 0, "[1, 2, 3]");
+    host.expect("heal", 0, "nodes 1, 2 and 3");
 }
 
 #[test]
