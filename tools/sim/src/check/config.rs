@@ -67,6 +67,8 @@ pub struct Config {
     pub channels: Vec<Channel>,
     /// The position at which nodes left this configuration. The key is (index of their next configuration, channel).
     pub left_at: BTreeMap<(usize, usize), Position>,
+    /// For each sender, the number of its last message in this configuration. Only a transitional one records that.
+    pub last_numbers: BTreeMap<u32, u32>,
     /// The nodes that installed it.
     pub stays: Vec<Stay>,
     /// The members of each group after service synchronization, as the first node to finish it reported them.
@@ -76,7 +78,13 @@ pub struct Config {
 }
 
 impl Config {
-    fn new(ring: RingId, members: &[NodeId], from: Option<usize>, transitional: bool, channels: usize) -> Config {
+    pub(super) fn new(
+        ring: RingId,
+        members: &[NodeId],
+        from: Option<usize>,
+        transitional: bool,
+        channels: usize,
+    ) -> Config {
         let segments = || Channel { segments: vec![Vec::new()], ..Channel::default() };
         Config {
             ring,
@@ -85,6 +93,7 @@ impl Config {
             transitional,
             channels: (0..channels).map(|_| segments()).collect(),
             left_at: BTreeMap::new(),
+            last_numbers: BTreeMap::new(),
             stays: Vec::new(),
             opening: BTreeMap::new(),
             lives: Vec::new(),

@@ -188,8 +188,6 @@ pub struct Sender {
     serial: u64,
     /// The regular configuration in which a message of this client was last delivered, and that message's number.
     placed: (u32, u32),
-    /// The same for transitional configurations.
-    placed_transitional: (u32, u32),
 }
 
 /// The state of one node, as derived from its outputs.
@@ -363,7 +361,6 @@ impl Checker {
             told: false,
             serial: 0,
             placed: (NONE, 0),
-            placed_transitional: (NONE, 0),
         });
         self.streams.push(None);
         number

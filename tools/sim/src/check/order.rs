@@ -135,20 +135,15 @@ impl Checker {
     /// messages that some nodes may lose (`may_be_interrupted`) may be missing.
     fn check_sender_order(&mut self, config: usize, regular: usize, channel: usize, key: u64) -> Checked {
         let Message { sender, number, .. } = self.messages[key as usize];
-        let known = &self.senders[sender as usize];
         let before = if config == regular {
-            (known.placed.0 == config as u32).then_some(known.placed.1)
-        } else if known.placed_transitional.0 == config as u32 {
-            Some(known.placed_transitional.1)
+            let placed = &mut self.senders[sender as usize].placed;
+            let (placed_in, last) = std::mem::replace(placed, (config as u32, number));
+            (placed_in == config as u32).then_some(last)
         } else {
-            self.last_before(regular, config, channel, sender)
+            // The partitions of one ring deliver the same sender's messages at the same time, so each needs a record.
+            let last = self.configs[config].last_numbers.insert(sender, number);
+            last.or_else(|| self.last_before(regular, config, channel, sender))
         };
-        let known = &mut self.senders[sender as usize];
-        if config == regular {
-            known.placed = (config as u32, number);
-        } else {
-            known.placed_transitional = (config as u32, number);
-        }
         let Some(before) = before.filter(|before| number != before + 1) else { return Ok(()) };
         let is_between =
             |message: &&Message| message.sender == sender && (before + 1..number).contains(&message.number);
@@ -183,7 +178,31 @@ impl Checker {
 
 #[cfg(test)]
 mod tests {
+    use evensong_proto::ids::{NodeId, RingId};
+
     use super::*;
+    use crate::check::config::Config;
+
+    #[test]
+    fn each_partition_must_deliver_a_senders_messages_without_gaps() {
+        let mut checker = Checker::new(&[1, 2], 0, true, false);
+        let (regular, left, right) = (0, 1, 2);
+        let ring = RingId { rep: NodeId(1), seq: 4 };
+        checker.configs.push(Config::new(ring, &[NodeId(1), NodeId(2)], None, false, 1));
+        for node in [NodeId(1), NodeId(2)] {
+            checker.configs.push(Config::new(RingId { rep: node, seq: 8 }, &[node], Some(regular), true, 1));
+        }
+        let client = checker.connect(0, 100, 0, 1);
+        let keys = [(); 3].map(|()| checker.on_send(client, 64, 1, false));
+
+        let mut is_accepted =
+            |config, index: usize| checker.check_sender_order(config, regular, 0, keys[index]).is_ok();
+        assert!(is_accepted(left, 0));
+        assert!(is_accepted(right, 0));
+        assert!(is_accepted(left, 1));
+        assert!(!is_accepted(right, 2), "the other partition's deliveries must not hide a gap");
+        assert!(is_accepted(left, 2));
+    }
 
     #[test]
     fn keys_of_short_messages_tell_sender_and_bytes_apart() {
