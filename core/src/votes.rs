@@ -112,14 +112,29 @@ impl QuorumRule {
     }
 
     /// Whether an outside node could rely on the promises of these sorted `members` that they will not be quorate
-    /// without it. The result is false if no node is outside. It is also false if the members could be quorate and the
-    /// outside nodes have their own claim to quorum (see `is_outvoted`). If the members have too few votes under this
-    /// rule, their promises still matter, because one of them may know of a lower threshold.
+    /// without it. The result is false if no node is outside. It is also false if both sides are known to have an equal
+    /// claim to quorum, which only `two_node` or a device gives (see `is_outvoted`). If the members have too few votes
+    /// under this rule, their promises still matter, because one of them may know of a lower threshold.
     pub(crate) fn may_be_relied_on(&self, members: &[NodeId]) -> bool {
         let is_outside = |node: NodeId| members.binary_search(&node).is_err();
         let rest = u64::from(self.total).saturating_sub(self.sum(members.iter().copied()));
         let has_rest = rest > 0 && !self.is_listed || self.votes.keys().any(|node| is_outside(*node));
+
+        // In both of these cases `rest` can be a majority beside members that could be quorate: the votes of an unknown
+        // member count as outside, and two of five votes can win a tie.
+        let has_unknown = members.iter().any(|node| !self.votes.contains_key(node));
+        if has_unknown || self.tie_holders.is_some() {
+            return has_rest;
+        }
         has_rest && (self.is_outvoted(rest, is_outside) || !self.could_be_quorate(members))
+    }
+
+    /// Whether these nodes could be quorate by what an earlier ring has decided: it has chosen the tie-breaker node, or
+    /// lowered the threshold. Without a nodelist, a lowered threshold looks like any other.
+    pub(crate) fn depends_on_earlier_ring(&self, nodes: &[NodeId]) -> bool {
+        let needs_tie_breaker = self.tie_holders.is_some() && !self.is_majority(nodes.iter().copied());
+        let may_be_lowered = !self.is_listed || !self.counts_absent_nodes();
+        self.could_be_quorate(nodes) && (needs_tie_breaker || may_be_lowered)
     }
 
     /// Whether `total` covers the votes of all known nodes, including those outside the ring. This is false after the
@@ -186,6 +201,27 @@ mod tests {
         };
         let is_outvoted = |side: [u32; 2]| rule.is_outvoted(2, |node| side.contains(&node.0));
         assert_eq!([[1, 2], [1, 5]].map(is_outvoted), [false, true]);
+    }
+
+    #[test]
+    fn promises_bind_the_winners_of_a_tie_but_not_a_side_that_a_device_may_choose() {
+        let members = [1, 2].map(NodeId);
+        let with_device = QuorumRule { with_help: 2, ..QuorumRule::majority_of(&[1, 2, 3, 4].map(NodeId)) };
+        assert!(!with_device.may_be_relied_on(&members));
+        for total in [4, 5] {
+            let with_tie_breaker = QuorumRule { total, tie_holders: Some(vec![NodeId(1)]), ..with_device.clone() };
+            assert!(with_tie_breaker.may_be_relied_on(&members), "of {total} votes");
+        }
+    }
+
+    #[test]
+    fn promises_bind_a_ring_with_a_member_whose_votes_are_unknown() {
+        let without_nodelist = QuorumRule {
+            votes: BTreeMap::from([(NodeId(1), 1)]),
+            is_listed: false,
+            ..QuorumRule::majority_of(&[1, 2, 3].map(NodeId))
+        };
+        assert!(without_nodelist.may_be_relied_on(&[1, 2].map(NodeId)));
     }
 
     #[test]

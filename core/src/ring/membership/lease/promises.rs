@@ -17,6 +17,10 @@
 //!
 //! The ring then forms early, but withholds quorum until the remaining promises expire. The ring is said to
 //! [owe](Permit::owed) that time.
+//!
+//! Such a ring already chooses the tie-breaker node and can lower the threshold, so a part of it could be quorate
+//! without the member that made the promise. All members therefore *share* the debt: until it ends, a ring that lacks
+//! one of them withholds quorum too, unless it is known to be a majority of the whole cluster.
 
 use std::collections::BTreeMap;
 
@@ -95,6 +99,8 @@ pub struct Promises {
     as_candidate: BTreeMap<NodeId, CandidatePromise>,
     /// The expiry of the promises of the previous daemon on this machine, by holder.
     inherited: BTreeMap<NodeId, Instant>,
+    /// For each member of a ring that has withheld quorum, the end of that ring's debt.
+    shared: BTreeMap<NodeId, Instant>,
     /// The expiries in the record for the next daemon, by holder.
     recorded: BTreeMap<NodeId, Instant>,
     /// The latest value of `by_token` that the record covers.
@@ -121,13 +127,24 @@ impl Promises {
         }
     }
 
-    /// Drops the promises to all nodes but these sorted `members`. It also drops all inherited promises, because the
-    /// members have got new ones from this daemon.
+    /// Called when this node has installed a ring that withholds quorum for the time `owed`.
+    pub fn share(&mut self, owed: Span, now: Instant) {
+        self.shared.retain(|_, until| *until > now);
+        let Some(ring) = &self.adopted else { return };
+        for node in &ring.members {
+            let until = self.shared.entry(*node).or_default();
+            *until = (*until).max(now + owed);
+        }
+    }
+
+    /// Drops the promises to all nodes but these sorted `members`, and the shared debts. It also drops all inherited
+    /// promises, because the members have got new ones from this daemon.
     pub fn keep_only(&mut self, members: &[NodeId]) {
         if !self.recorded.is_empty() {
             self.needs_record = true;
         }
         self.inherited.clear();
+        self.shared.clear();
         self.made.retain(|node, _| members.binary_search(node).is_ok());
     }
 
@@ -364,6 +381,15 @@ impl Promises {
         }
     }
 
+    /// Until when the debts that this node shares with absent nodes keep a ring of these `members` from being quorate.
+    fn shared_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
+        let absent = self.shared.iter().filter(|(node, _)| members.binary_search(node).is_err());
+        match absent.map(|(_, until)| *until).max() {
+            Some(last) if rule.depends_on_earlier_ring(members) => last,
+            _ => Instant(0),
+        }
+    }
+
     /// Permits a ring of these sorted `members`, or returns the time from which it will be permitted.
     pub fn permit(
         &self,
@@ -395,7 +421,8 @@ impl Promises {
         }
 
         let inherited_until = self.inherited_until(members, rule);
-        let last_expiry = made_until.max(as_candidate_until).max(inherited_until);
+        let shared_until = self.shared_until(members, rule);
+        let last_expiry = made_until.max(as_candidate_until).max(inherited_until).max(shared_until);
         let owed = last_expiry.since(now);
 
         // The members' promises to one lost node end at nearly the same time. Withholding quorum for the small
@@ -547,6 +574,26 @@ mod tests {
         let rule = QuorumRule { quorate_members: Some(Vec::new()), ..three() };
         let permit = after_visit().permit(&ids(&[1, 2]), &[], Change::Merge, &rule, at(3));
         assert_eq!(permit.map(|permit| at(0) + permit.owed()), Ok(at(5)));
+    }
+
+    #[test]
+    fn a_part_of_a_withholding_ring_keeps_its_debt_unless_it_is_a_majority_of_the_cluster() {
+        let four = QuorumRule::majority_of(&ids(&[1, 2, 3, 4]));
+        let tied = QuorumRule { with_help: 2, tie_holders: Some(ids(&[1])), ..four.clone() };
+        let lowered = QuorumRule { total: 3, with_help: 2, unaided: 2, ..four.clone() };
+        let without_nodelist = QuorumRule { is_listed: false, ..three() };
+        let mut promises = Promises::default();
+        let permit = promises.permit(&ids(&[1, 2, 3]), &[], Change::Other, &four, at(0));
+        promises.adopt(permit.expect("the permit was refused"));
+        promises.share(at(8).since(at(0)), at(0));
+
+        let owed = |members: &[u32], rule| {
+            promises.permit(&ids(members), &[], Change::Other, rule, at(3)).map(|permit| permit.owed().as_millis())
+        };
+        assert_eq!(owed(&[1, 2], &tied), Ok(5000));
+        assert_eq!(owed(&[1, 2], &lowered), Ok(5000));
+        assert_eq!(owed(&[1, 2], &without_nodelist), Ok(5000));
+        assert_eq!(owed(&[1, 2, 4], &tied), Ok(0));
     }
 
     #[test]

@@ -71,7 +71,9 @@ impl Leases {
     /// The adopted ring is installed. It withholds quorum for the time that it owes.
     pub fn on_install(&mut self, is_alone: bool, now: Instant) {
         self.suspension.on_install(self.owed, now);
-        if self.owed == Span::ZERO && !is_alone {
+        if self.owed > Span::ZERO {
+            self.promises.share(self.owed, now);
+        } else if !is_alone {
             self.promises.settle();
         }
     }
