@@ -45,6 +45,8 @@ pub enum Suspicion {
     FailedToSend,
     /// This member has missed one frame for longer than loss explains. Reported once per stall.
     Stalled(NodeId),
+    /// The token says that a member has frames left to recover, but no member sends any.
+    StuckRecovery,
 }
 
 /// This node's part in a stall.

@@ -353,6 +353,7 @@ impl Membership {
             }
             Suspicion::TokenTimeout => (GatherReason::TokenTimeout, "token timeout"),
             Suspicion::HeartbeatTimeout => (GatherReason::HeartbeatTimeout, "heartbeat timeout"),
+            Suspicion::StuckRecovery => (GatherReason::StuckRecovery, "stuck recovery"),
             Suspicion::FailedToReceive { rotations } => {
                 let text = notices::failed_to_receive(self.ring, call.entry.aru.next(), rotations);
                 log(call.outputs, LogLevel::Error, text);

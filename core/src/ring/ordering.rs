@@ -595,12 +595,9 @@ impl<M> Ordering<M> {
         token
     }
 
-    /// During recovery, clears the token's retransmit flag if the flag is corrupt. `quiet` is the number of visits for
-    /// which the token has brought no new frame.
-    pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
-        if let Some(recovery) = &self.recovery {
-            recovery.correct_flag(token, quiet);
-        }
+    /// Counts a visit, and returns whether a running recovery can no longer end.
+    pub fn is_recovery_stuck(&mut self, token: &Token) -> bool {
+        self.recovery.as_mut().is_some_and(|recovery| recovery.is_stuck(token))
     }
 
     /// Counts a visit towards the end of a running recovery. Returns whether that visit completes it.

@@ -109,7 +109,8 @@ impl<M> Visit<'_, M> {
             log_any(outputs, LogLevel::Warning, notices::late_token(elapsed, &env.config));
         }
         self.adapt_status_requests(token, arrival);
-        self.correct_counters(token, arrival);
+        // A damaged counter would circulate for as long as the ring lasts, so it is corrected before its first use.
+        self.policy.correct(token, arrival.new_frames, arrival.quiet_visits);
         self.measure_congestion(token, arrival, elapsed);
     }
 
@@ -119,12 +120,6 @@ impl<M> Visit<'_, M> {
             self.membership.slow_down(self.env.now);
         }
         self.membership.set_idle(arrival.new_frames == 0 || token.relay, self.env);
-    }
-
-    /// A damaged counter would circulate for as long as the ring lasts, so it is corrected before its first use.
-    fn correct_counters(&self, token: &mut Token, arrival: Arrival) {
-        self.policy.correct(token, arrival.new_frames, arrival.quiet_visits);
-        self.ordering.correct_flag(token, arrival.quiet_visits);
     }
 
     /// Gives congestion control the loss, the time and the load of the rotation.
@@ -223,6 +218,9 @@ impl<M> Visit<'_, M> {
     /// Phase 6: tells the failure detector whether the aru has advanced. Returns a failure that ends the ring.
     fn check_progress(&mut self, token: &Token, previous_aru: Seq, outputs: &mut Outputs) -> Option<Suspicion> {
         let env = self.env;
+        if self.ordering.is_recovery_stuck(token) {
+            return Some(Suspicion::StuckRecovery);
+        }
         let lagging = detector::lagging_member(token, previous_aru);
         match self.detector.on_visit(lagging, env) {
             // A stall is only explained here. The ring goes on, because the missing frame may still get through.

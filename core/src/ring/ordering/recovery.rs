@@ -19,8 +19,9 @@ use crate::wire::commit::CommitEntry;
 use crate::wire::frame::{FrameHeader, Mcast, MCAST_HEADER, RECOVERY};
 use crate::wire::token::Token;
 
-/// After this many token visits without a new frame, no member can have copies left to send.
-const QUIET: u32 = 10;
+/// A member with copies left sends some as soon as all earlier frames are stable, which takes two rotations. This many
+/// rotations without any frame in flight therefore show that no member has copies left.
+const IDLE_VISITS_MAX: u32 = 10;
 
 /// The state of one recovery.
 #[derive(Debug)]
@@ -37,6 +38,10 @@ pub struct Recovery<M> {
     copied: BTreeSet<u32>,
     /// Whether this node has set the token's retransmit flag.
     set_flag: bool,
+    /// The token's sequence number at the previous visit.
+    last_seq: Seq,
+    /// The number of consecutive visits with the flag set, although no frame was new or missing.
+    idle_visits: u32,
     /// The number of consecutive visits with the flag clear.
     flag_clear: u32,
     /// The token's sequence number at the second consecutive visit with the flag clear. All copies are sent by then.
@@ -63,6 +68,8 @@ impl<M> Recovery<M> {
             copies,
             copied: BTreeSet::new(),
             set_flag: false,
+            last_seq: env.rules.start(),
+            idle_visits: 0,
             flag_clear: 0,
             install_seq: env.rules.start(),
             complete: 0,
@@ -108,17 +115,20 @@ impl<M> Recovery<M> {
         }
     }
 
-    /// Clears the retransmit flag if the number of visits without a new frame (`quiet`) exceeds `QUIET`. A flag that is
-    /// still set then must be corrupt, because a member with copies left would have sent some in every rotation. The
-    /// flag stays set while the token has retransmit requests or this node has copies left.
-    pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
-        if quiet > QUIET && token.rtr.is_empty() && self.copies.is_empty() {
-            token.retrans = 0;
+    /// Counts a visit, and returns whether the flag stays set although no member sends copies, as after a damaged token.
+    /// The recovery must then start again. Clearing the flag instead would lose messages if a member does have copies.
+    pub fn is_stuck(&mut self, token: &Token) -> bool {
+        let has_frames_in_flight = token.seq != self.last_seq || token.aru != token.seq;
+        self.last_seq = token.seq;
+        if token.retrans == 0 || has_frames_in_flight {
+            self.idle_visits = 0;
+        } else {
+            self.idle_visits += 1;
         }
+        self.idle_visits > IDLE_VISITS_MAX
     }
 
-    /// Sets the retransmit flag while this node has copies left. Apart from `correct_flag`, only the node that set the
-    /// flag clears it.
+    /// Sets the retransmit flag while this node has copies left. Only the node that set the flag clears it.
     pub fn update_flag(&mut self, token: &mut Token) {
         if !self.copies.is_empty() && token.retrans == 0 {
             token.retrans = 1;
