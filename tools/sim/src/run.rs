@@ -253,6 +253,19 @@ pub fn settle(world: &mut World, within: Span) -> Outcome {
     }
 }
 
+/// Lets the daemons send what they have queued. No check waits for the messages of a process that has disconnected, but
+/// its leave is queued behind them.
+fn await_queued_messages(world: &mut World) {
+    let end = world.now + bound(world).0;
+    while world.wrong.is_none() && world.now < end {
+        let mut daemons = world.hosts.iter().filter_map(|host| host.daemon.as_ref());
+        if daemons.all(|daemon| daemon.node.is_flushed()) {
+            return;
+        }
+        world.run_until(world.now + 50 * MILLI);
+    }
+}
+
 /// Checks that a settled cluster stays in its ring, and makes the final checks.
 pub fn finish(world: &mut World) -> Outcome {
     let before = world.checker.configs.len();
@@ -261,6 +274,7 @@ pub fn finish(world: &mut World) -> Outcome {
     if world.options.profile != Profile::Distant {
         world.probe();
     }
+    await_queued_messages(world);
     world.run_until(world.now + (2 * world.totem.token.0).max(promise_wait(world)));
     if world.wrong.is_none() && world.checker.configs.len() != before {
         return Outcome::Stuck("the membership changed after the cluster had settled, without a fault".to_owned());
