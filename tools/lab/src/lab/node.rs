@@ -62,8 +62,8 @@ impl Engine {
     fn ready(self) -> &'static str {
         match self {
             Engine::Evensong => "Ready for clients",
-            // Quorum is the last service that corosync loads.
-            Engine::Corosync => "server name: quorum",
+            // Corosync opens its sockets earlier, but refuses connections until its first ring has synchronized.
+            Engine::Corosync => "Completed service synchronization",
         }
     }
 }
