@@ -113,8 +113,8 @@ fn a_ring_without_changes_is_quiet_whether_it_is_idle_or_busy() {
     let Some(lab) = ring(&[Evensong; 2], config().token(30_000).debug()) else { return };
     let mut group = Group::join(&lab, "talk", &[1, 2]);
     wait_for_debug_line(&lab, 1, "KNET", "the local route allows no more");
-    wait_for_debug_line(&lab, 1, "CPG", "on node 2 joined");
-    wait_for_debug_line(&lab, 1, "CPG", "on node 1 joined");
+    wait_for_debug_line(&lab, 1, "CPG", "on node 2 joined group \"talk\"");
+    wait_for_debug_line(&lab, 1, "CPG", "on node 1 joined group \"talk\"");
 
     // The test's own queries connect to the daemon.
     let lines = || Vec::from_iter(debug_lines(lab.node(1)).into_iter().filter(|line| !line.contains("Connection ")));
