@@ -190,6 +190,8 @@ pub static FAULTS: &[Fault] = &[
     },
     Fault {
         name: "lossy link",
+        // A daemon that runs late reports the overload instead of this link, which may have recovered by its end.
+        config: || knet().realtime(),
         prepare: Scene::talk,
         inject: |scene| scene.lab.loss(3, 30),
         repair: |scene| {
