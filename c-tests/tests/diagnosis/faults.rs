@@ -190,7 +190,8 @@ pub static FAULTS: &[Fault] = &[
     },
     Fault {
         name: "lossy link",
-        // A daemon that runs late reports the overload instead of this link, which may have recovered by its end.
+        // The repair awaits the state "recovering", which lasts only a few seconds. On a busy host, the daemons would
+        // report their overload instead of that state. Real-time priority lets them run on time.
         config: || knet().realtime(),
         prepare: Scene::talk,
         inject: |scene| scene.lab.loss(3, 30),
