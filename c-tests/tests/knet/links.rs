@@ -13,8 +13,25 @@ use c_tests::lab::{link_address, Config};
 
 use crate::cluster::{config, lab, link_stat, Cluster};
 
+/// Forms a cluster in which several links of a corosync node may fail at once.
+///
+/// libknet 1.25 holds a lock while it waits for the answer to a path MTU probe, and it needs that lock to switch links.
+/// If it probes one dead link just as it gives up another, it stays on a dead link until the probe times out, and the
+/// token is lost. The corosync nodes therefore get a fixed MTU, which stops their probes. The evensong nodes still
+/// measure the MTU.
+fn form_for_failover(engines: &[Engine], config: Config) -> Option<Cluster> {
+    let lab = lab(engines.len(), config.clone())?;
+    let without_probes = config.totem("knet_mtu: 1500");
+    for (number, engine) in (1..).zip(engines) {
+        if *engine == Corosync {
+            lab.configure_node(number, &without_probes);
+        }
+    }
+    Some(Cluster::start(lab, engines))
+}
+
 fn failover(engines: [Engine; 3], config: Config) {
-    let Some(mut cluster) = Cluster::form(&engines, config) else { return };
+    let Some(mut cluster) = form_for_failover(&engines, config) else { return };
     cluster.load();
     for link in [1, 0] {
         cluster.lab.heal();
@@ -108,7 +125,7 @@ fn round_robin_mode_alternates() {
 #[test]
 fn the_last_of_eight_links_carries_the_ring() {
     let config = config(&[0, 1, 2, 3, 4, 5, 6, 7]).link_ipv6(3).link_ipv6(7).interface(5, "mcastport: 6000");
-    let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config) else { return };
+    let Some(mut cluster) = form_for_failover(&[Evensong, Corosync], config) else { return };
     cluster.load();
     (0..7).for_each(|link| cluster.lab.cut_link(1, link));
     (0..7).for_each(|link| cluster.wait_for_link([1, 2], link, false));
