@@ -17,6 +17,7 @@ pub mod input;
 pub mod knet;
 pub mod links;
 pub mod map;
+pub mod marks;
 pub mod node;
 pub mod observation;
 pub mod output;

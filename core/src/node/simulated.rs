@@ -66,6 +66,12 @@ impl Node {
         self.shared.ring.copies_sent()
     }
 
+    /// How often this node has entered each hard state, for the simulator.
+    #[cfg(feature = "simulated")]
+    pub fn marks(&self) -> &crate::marks::Marks {
+        &self.shared.ring.membership().marks
+    }
+
     /// The hash of the SA Forum replica's history and the hash of its contents, for the simulator.
     #[cfg(feature = "simulated")]
     pub fn saf_digest(&self) -> Option<(u64, u64)> {

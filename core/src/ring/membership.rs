@@ -76,6 +76,7 @@ use super::timer::Timer;
 use crate::config::{Inherited, NodeConfig};
 use crate::debug::GatherReason;
 use crate::health::Disruptions;
+use crate::marks::{HardState, Marks};
 use crate::output::LogLevel;
 use crate::stats::RingCounters;
 use crate::time::Instant;
@@ -119,6 +120,7 @@ pub struct Membership {
     disruptions: Disruptions,
     counters: RingCounters,
     explained: Explained,
+    pub(crate) marks: Marks,
 }
 
 impl Membership {
@@ -219,6 +221,7 @@ impl Membership {
             return None;
         }
         let inherited = std::mem::take(&mut self.inherited);
+        self.marks.enter_if(HardState::RestartWithPromises, !inherited.0.is_empty());
         self.monitor.leases.inherit(inherited, call.env.now);
         Some(self.enter_gather(GatherReason::Start, call))
     }

@@ -58,6 +58,7 @@ use crate::debug::{GatherReason, Topics};
 use crate::features::RingFeatures;
 use crate::frames::Found;
 use crate::health::Fault;
+use crate::marks::HardState;
 use crate::output::LogLevel;
 use crate::pack::{check_mcast, frames_for};
 use crate::run::Run;
@@ -507,6 +508,7 @@ impl<M> Ring<M> {
             }
             Transition::Recovery(token, entries) => {
                 self.ordering.start_recovery(&entries, &self.env);
+                self.membership.marks.enter_if(HardState::RecoveryWithCopies, self.ordering.has_copies());
                 self.forward_commit_token(token, outputs);
             }
             Transition::CreateToken => {

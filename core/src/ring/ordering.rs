@@ -586,6 +586,11 @@ impl<M> Ordering<M> {
         self.recovery = Some(Box::new(Recovery::new(&self.window, entries, env)));
     }
 
+    /// Whether a recovery is running in which this node has frames left to copy.
+    pub fn has_copies(&self) -> bool {
+        self.recovery.as_ref().is_some_and(|recovery| recovery.backlog() > 0)
+    }
+
     /// The first regular token of the ring in recovery.
     pub fn create_token(&mut self, ring: RingId, env: &Env) -> Token {
         let mut token = Token::first(ring, env.rules.start());

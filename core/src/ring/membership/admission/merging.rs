@@ -14,6 +14,7 @@ use super::rescue::Occasion;
 use super::selection::Trigger;
 use super::{Merge, Proof, Role};
 use crate::debug::GatherReason;
+use crate::marks::HardState;
 use crate::observation::{Departure, Observation};
 use crate::output::LogLevel;
 use crate::ring::env::{log, Call, Env};
@@ -85,6 +86,7 @@ impl Membership {
             self.on_hearsay(status.members.iter().copied(), now);
         }
         let peer = self.peers.meet(from, run);
+        self.marks.enter_if(HardState::PendingAdmission, peer.candidacy.contact(now) == Some(Span::ZERO));
         let raised_flags = peer.candidacy.on_status(status, &self.members, now);
         self.poll(from, INTEREST, now);
 
@@ -266,6 +268,7 @@ impl Membership {
 
         self.admission.attempts.role = if self.members.contains(&proposer) { Role::Host } else { Role::Guest };
         self.admission.timer.set(now + PERIOD);
+        self.marks.enter(HardState::Merge);
         self.admission.merge = Some(Merge { members, began: now, proposer, deadline });
     }
 

@@ -14,6 +14,7 @@ use super::origin::Origin;
 use super::state::{State, Transition};
 use crate::config::DataPath;
 use crate::debug::GatherReason;
+use crate::marks::HardState;
 use crate::observation::{Departure, Observation};
 use crate::output::{LogLevel, Output};
 use crate::ring::env::{log, Call, Env, Outputs};
@@ -135,6 +136,8 @@ impl Membership {
         }
         self.counters.committed += 1;
         self.state = State::Commit(token.addrs.clone());
+        self.marks.enter(HardState::Commit);
+        self.marks.enter_if(HardState::WithheldQuorum, owed.is_some() && for_promises > Span::ZERO);
         self.explain_state(env, call.outputs);
         Some(Transition::Commit(token))
     }
@@ -195,6 +198,7 @@ impl Membership {
         let State::Recovery { members, transitional, .. } = before else {
             unreachable!("recovery ends only in the recovery state");
         };
+        self.marks.enter(HardState::Synchronization);
         self.install(members, transitional, env, outputs)
     }
 

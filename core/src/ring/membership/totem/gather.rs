@@ -10,6 +10,7 @@ use evensong_proto::ids::NodeId;
 
 use super::state::{State, Transition};
 use crate::debug::GatherReason;
+use crate::marks::HardState;
 use crate::ring::env::{send, successor, Call, Env, Outputs, ALL};
 use crate::ring::membership::admission::rescue::Occasion;
 use crate::ring::membership::cause::Cause;
@@ -73,6 +74,7 @@ impl Membership {
         }
 
         let before = std::mem::replace(&mut self.state, State::Gather);
+        self.marks.enter_if(HardState::Gather, !matches!(before, State::Idle | State::Gather));
         if before.is_operational() {
             self.ended = env.now;
         }
