@@ -129,4 +129,25 @@ mod tests {
             assert!(drawn.contains(text), "no seed gave options with {text}");
         }
     }
+
+    #[test]
+    fn every_option_takes_effect_with_odd_and_even_votes() {
+        let mut seen = std::collections::BTreeSet::new();
+        for seed in 0..2000 {
+            let ids = Vec::from_iter((1..=2 + seed as u32 % 4).map(NodeId));
+            let options = Rule::Drawn(seed).options(&ids, 0);
+            let (settings, _) = Settings::at_start(ids[0], &options).expect("drawn options must be valid");
+            let votes: u32 = options.nodes.iter().map(|node| node.votes).sum();
+            let effects = [
+                settings.two_node,
+                settings.wait_for_all,
+                settings.last_man_standing,
+                settings.tie_breaker.is_some(),
+                settings.allow_downscale,
+                options.device.is_some(),
+            ];
+            seen.extend((0..effects.len()).filter(|option| effects[*option]).map(|option| (option, votes % 2)));
+        }
+        assert_eq!(seen.len(), 12, "only these options and parities were drawn: {seen:?}");
+    }
 }

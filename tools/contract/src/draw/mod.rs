@@ -3,11 +3,13 @@
 pub mod faults;
 pub mod network;
 pub mod operator;
+mod quorum;
 pub mod slow;
 pub mod together;
 
 use std::time::Duration;
 
+use self::quorum::draw_quorum;
 use crate::cluster::{Cluster, Quorum, Transport};
 use crate::rng::Rng;
 
@@ -33,19 +35,4 @@ fn draw_cluster(rng: &mut Rng, sizes: &[usize]) -> Cluster {
         _ => {}
     }
     cluster
-}
-
-fn draw_quorum(rng: &mut Rng, nodes: usize) -> Quorum {
-    let majority = Quorum::default();
-    let two_node = Quorum { two_node: true, ..majority };
-    let tie_breaker = Quorum { auto_tie_breaker: true, ..majority };
-    let device = Quorum { device: Some(Duration::from_secs(rng.pick(&[5, 30, 30]))), ..majority };
-    let wait_for_all = Quorum { wait_for_all: true, ..majority };
-    let last_man = Quorum { last_man_standing: true, ..wait_for_all };
-    let weighted = Quorum { heavy: Some(1 + rng.index(nodes)), ..majority };
-    match nodes {
-        2 => rng.pick(&[two_node, two_node, two_node, tie_breaker, tie_breaker, tie_breaker, device, weighted]),
-        4 => rng.pick(&[majority, tie_breaker, tie_breaker, device, weighted, last_man]),
-        _ => rng.pick(&[majority, majority, majority, majority, majority, wait_for_all, last_man]),
-    }
 }
