@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use evensong_core::config::Inherited;
 use evensong_core::input::Input;
+use evensong_core::marks::Marks;
 use evensong_core::run::Run;
 use evensong_core::time::Instant;
 use evensong_proto::ids::NodeId;
@@ -72,6 +73,8 @@ pub struct Daemon {
     pub device: Option<Device>,
     /// Its [sentinel](crate::sentinel) process.
     pub sentinel: Sentinel,
+    /// The marks of its node, as the simulator last read them.
+    pub marks: Marks,
     /// When the next tick comes.
     pub tick_at: u64,
     /// The index of each client among all clients of the run. The entry for connection id N is at position N - 1.

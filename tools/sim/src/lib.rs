@@ -5,6 +5,7 @@
 //! - [`world`], [`queue`]: the simulator's state, event loop and event queue
 //! - [`network`], [`host`], `lifecycle`, `nodelist`: the network, the machines, daemon starts and exits, and reloads
 //! - [`faults`]: fault injection
+//! - [`hard`], [`reached`]: faults that are aimed at the hard states of the protocol, and the counts of those states
 //! - [`failover`], [`sentinel`]: runs with one bad node, and the process that reports a dead or hung daemon
 //! - [`contract`]: scenarios and searches, checked against the membership contract and compared with corosync
 //! - [`knet`]: the knet transport, its links and their faults
@@ -40,6 +41,7 @@ mod distant;
 pub mod failover;
 pub mod faults;
 pub mod growth;
+pub mod hard;
 pub mod host;
 pub mod knet;
 mod lifecycle;
@@ -52,6 +54,7 @@ mod prompt;
 pub mod queue;
 pub mod quorum_device;
 pub mod quorum_options;
+pub mod reached;
 pub mod recorder;
 pub mod run;
 pub mod saf;

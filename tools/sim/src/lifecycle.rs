@@ -6,10 +6,12 @@
 use evensong_contract::Transport;
 use evensong_core::config::Inherited;
 use evensong_core::input::Input;
+use evensong_core::marks::Marks;
 use evensong_core::ring::number;
 
 use crate::contract::Libknet;
 use crate::faults::Trap;
+use crate::hard::Ambushes;
 use crate::host::{Daemon, Host, NEVER};
 use crate::knet::Endpoint;
 use crate::queue::Event;
@@ -58,11 +60,16 @@ impl World {
             libknet,
             device: None,
             sentinel: Sentinel::default(),
+            marks: Marks::default(),
             tick_at: NEVER,
             clients: Vec::new(),
             waiting: Vec::new(),
         }));
         self.checker.start(at, host.life, host.stored);
+        // corosync and the first release do not store their latest quorate ring.
+        if wiped || !host.is_capable() {
+            self.checker.on_lost_memory(at);
+        }
         self.note(&text);
         self.connect_observers(at);
         if !self.options.programs.is_empty() {
@@ -194,6 +201,7 @@ impl World {
         self.note("fault injection ends");
         self.calm = true;
         self.network.heal();
+        Ambushes::end(self);
         if let Some(knet) = self.knet.as_deref_mut() {
             knet.injector.end(&knet.file, &mut knet.fabric, self.now);
         }

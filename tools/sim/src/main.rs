@@ -16,6 +16,7 @@ use evensong_sim::growth::Growth;
 use evensong_sim::knet::{over_knet, overloaded_by_corosync, KnetOptions};
 use evensong_sim::measure::Measurement;
 use evensong_sim::options::{Corosync, Options, Profile};
+use evensong_sim::reached::Reached;
 use evensong_sim::run::{self, Outcome, Report};
 
 /// Exit code when a seed gave two different runs.
@@ -108,6 +109,8 @@ struct Sums {
     relaying: u64,
     /// Seeds in which visits overlapped.
     overlapping: u64,
+    /// Seeds that reached each hard state.
+    reaching: Reached,
     failed: u64,
     /// Seconds in virtual time.
     time: u64,
@@ -126,6 +129,7 @@ impl Sums {
         self.link_faults += report.link_faults;
         self.relaying += u64::from(report.relayed > 0);
         self.overlapping += u64::from(report.overlapping > 0);
+        self.reaching.add(report.reached.once());
         self.time += report.time / 1_000_000_000;
     }
 }
@@ -198,6 +202,11 @@ fn main() -> ExitCode {
     }
     if sums.overlapping > 0 {
         println!("{} seeds overlapped visits", sums.overlapping);
+    }
+    if args.profile == Profile::Hard {
+        for (state, seeds) in sums.reaching.iter() {
+            println!("{seeds} seeds reached: {state}");
+        }
     }
     ExitCode::from(code)
 }

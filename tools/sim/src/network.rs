@@ -31,6 +31,8 @@ pub struct Link {
     pub jitter: u64,
     /// Frames that are lost.
     pub loss: u32,
+    /// Frames that are lost in addition, of those longer than [`Link::LONG`].
+    pub long_loss: u32,
     /// `(lost, period)`: of every `period` frames, `lost` consecutive ones are dropped.
     pub periodic_loss: Option<(u32, u32)>,
     /// Frames that are delayed by up to `held_up`, so that later ones may overtake them.
@@ -46,6 +48,11 @@ pub struct Link {
     /// `(length, delay)`: frames longer than `length` bytes get this extra delay. Tests use a delay longer than the run
     /// to model a path that drops large packets.
     pub long_late: Option<(usize, u64)>,
+}
+
+impl Link {
+    /// In a small ring, only frames with messages have more bytes than this.
+    pub const LONG: usize = 1000;
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -208,6 +215,10 @@ impl Network {
         pair.sent = pair.sent.wrapping_add(1);
         if loses || link.periodic_loss.is_some_and(|(lost, period)| pair.sent % period < lost) || rng.chance(link.loss)
         {
+            self.counters.lost += 1;
+            return;
+        }
+        if frame.len() > Link::LONG && rng.chance(link.long_loss) {
             self.counters.lost += 1;
             return;
         }

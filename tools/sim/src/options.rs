@@ -11,6 +11,7 @@ use evensong_core::time::Span;
 
 use crate::failover::Plan;
 use crate::faults::Kind;
+use crate::hard::HardOptions;
 use crate::knet::KnetOptions;
 use crate::network::Link;
 use crate::quorum_options::Rule;
@@ -40,6 +41,8 @@ pub enum Profile {
     Membership,
     /// Like `membership`, with round trips of up to a tenth of the failure timeout.
     Distant,
+    /// Faults that begin when a node enters a hard state, such as a recovery with frames to copy.
+    Hard,
     /// A fault every few seconds for 30 simulated minutes, under light load.
     Storm,
     /// Nodes that emulate corosync, with constant traffic of two or three frames per message, so that most
@@ -187,6 +190,8 @@ pub struct Options {
     pub events_max: u64,
     /// The faults of the profiles `failover` and `large`.
     pub plan: Option<Plan>,
+    /// The faults of the profile `hard`.
+    pub hard: Option<HardOptions>,
     /// The quorum provider and its options.
     pub quorum: Rule,
     /// A rule of the protocol that is switched off, for the self-test.
@@ -219,6 +224,7 @@ impl Options {
             Profile::Failover => return crate::failover::draw(seed, nodes),
             Profile::Large => return crate::failover::draw_large(seed, nodes),
             Profile::Distant => return crate::distant::draw(seed, nodes),
+            Profile::Hard => return crate::hard::draw(seed, nodes),
             _ => {}
         }
         let mut options = Options::draw_profile(seed, profile, nodes);
@@ -392,6 +398,7 @@ impl Options {
             calm_time: 0,
             events_max: 0,
             plan: None,
+            hard: None,
             quorum: Rule::None,
             rule_off: None,
         }
@@ -515,6 +522,7 @@ fn draw_faults(rng: &mut Rng, profile: Profile) -> Vec<Kind> {
         | Profile::Relay
         | Profile::Large
         | Profile::Distant
+        | Profile::Hard
         | Profile::Failover => &[],
         Profile::Partition | Profile::Plain => &[Partition, OneWay, Pair, Isolate],
         Profile::Crash => &[Crash, Stop, Trap],

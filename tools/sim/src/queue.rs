@@ -6,6 +6,7 @@ use std::collections::BinaryHeap;
 use bytes::Bytes;
 
 use crate::faults::Fault;
+use crate::hard::Step;
 use crate::knet::{KeyEvent, LinkEvent};
 use crate::options::Reshape;
 use crate::shaper::Side;
@@ -86,6 +87,8 @@ pub enum Event {
         /// A frame or a knet datagram.
         packet: Bytes,
     },
+    /// A fault of the profile `hard` takes a step.
+    Hard(Box<Step>),
     /// A frame leaves a link's queue.
     Departure {
         /// The host that the link belongs to.

@@ -13,6 +13,7 @@ use crate::check::{flow, links, Property, Wrong};
 use crate::failover::Trial;
 use crate::nanos;
 use crate::options::{Options, Profile};
+use crate::reached::Reached;
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
@@ -72,6 +73,8 @@ pub struct Report {
     pub relayed: u64,
     /// Tokens that were sent while visits overlapped.
     pub overlapping: u64,
+    /// The hard states that the nodes have entered.
+    pub reached: Reached,
     /// Virtual time that passed, in nanoseconds.
     pub time: u64,
     /// Hash of everything that happened.
@@ -115,6 +118,7 @@ pub fn report(world: &World, outcome: Outcome) -> Report {
         link_faults: world.knet.as_ref().map_or(0, |knet| knet.injector.faults),
         relayed: world.checker.relayed,
         overlapping: world.checker.overlapping,
+        reached: world.reached,
         time: world.now,
         hash: world.trace.hash,
         lines: world.trace.lines().map(str::to_owned).collect(),
@@ -270,8 +274,9 @@ fn await_queued_messages(world: &mut World) {
 pub fn finish(world: &mut World) -> Outcome {
     let before = world.checker.configs.len();
     world.events_end = u64::MAX;
-    // The probes look for needless holds of the token, which a long rotation hides.
-    if world.options.profile != Profile::Distant {
+    // The probes look for needless holds of the token, which a long rotation hides. The profile `hard` checks only what
+    // is promised whatever fails, and spends its time on faults instead.
+    if !matches!(world.options.profile, Profile::Distant | Profile::Hard) {
         world.probe();
     }
     await_queued_messages(world);

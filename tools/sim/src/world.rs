@@ -22,12 +22,14 @@ use crate::clients::Client;
 use crate::contract::{Libknet, Qnetd, Witness};
 use crate::failover::Replays;
 use crate::faults::{Fault, Moment};
+use crate::hard::Ambushes;
 use crate::host::{Clock, Host, NEVER};
 use crate::knet::{Datagram, Endpoint, Injector, Knet, LinkEvent, Rollout};
 use crate::network::Network;
 use crate::options::Options;
 use crate::queue::{Event, Queue};
 use crate::quorum_device::Device;
+use crate::reached::Reached;
 use crate::recorder::Recording;
 use crate::rng::Rng;
 use crate::saf::Programs;
@@ -73,6 +75,10 @@ pub struct World {
     pub workload: Workload,
     /// Programs that use the SA Forum services.
     pub saf: Programs,
+    /// The hard states that the nodes have entered.
+    pub reached: Reached,
+    /// The hard states for which the profile `hard` waits.
+    pub ambushes: Ambushes,
     /// The random stream for faults.
     pub faults_rng: Rng,
     /// The random stream for the clients' actions.
@@ -161,6 +167,8 @@ impl World {
             workload: Workload::new(&options),
             saf: Programs::default(),
             auditor: Auditor::new(&options),
+            reached: Reached::default(),
+            ambushes: Ambushes::default(),
             faults_rng: Rng::new(seed, 4),
             clients_rng: Rng::new(seed, 5),
             calm: options.fault_every == 0,
@@ -204,6 +212,7 @@ impl World {
         if let Some(knet) = world.options.knet.as_ref().filter(|knet| !knet.faults.is_empty()) {
             world.queue.push(rng.around(knet.fault_every), Event::Link(LinkEvent::Random));
         }
+        Ambushes::start(&mut world);
         world
     }
 
@@ -281,6 +290,7 @@ impl World {
             Event::Reread { host } => self.reread(host),
             Event::Client { client } => self.on_client(client),
             Event::Fault(fault) => self.on_fault(fault),
+            Event::Hard(step) => step.take(self),
             Event::Link(event) => Injector::run(self, event),
             Event::Key { host, event } => Rollout::run(self, host, event),
             Event::Start { host, life } if self.hosts[host].life == life => self.start(host),
@@ -618,6 +628,7 @@ impl World {
         if let Some(daemon) = self.hosts[at].daemon.as_ref().filter(|_| self.events.is_multiple_of(self.check_every)) {
             daemon.node.check();
         }
+        self.follow_marks(at);
         let mut burst = Vec::new();
         while let Some(output) = self.hosts[at].daemon.as_mut().and_then(|daemon| daemon.node.poll_output()) {
             match output {
@@ -652,6 +663,19 @@ impl World {
         if self.shut_down.take() == Some(at) {
             self.stop(at);
         }
+    }
+
+    /// Counts the hard states that a node has entered since the last call, and springs the ambushes for them.
+    fn follow_marks(&mut self, at: usize) {
+        let Some(daemon) = &mut self.hosts[at].daemon else { return };
+        let marks = *daemon.node.marks();
+        if marks == daemon.marks {
+            return;
+        }
+        let entered = Reached::between(&daemon.marks, &marks);
+        daemon.marks = marks;
+        self.reached.add(entered);
+        Ambushes::on_entry(self, at, entered);
     }
 
     /// Delivers the submitted burst one message at a time, because the checkers know only single deliveries.

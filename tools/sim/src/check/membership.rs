@@ -15,13 +15,15 @@ use evensong_core::config::TotemConfig;
 use self::minority::MinorityFirst;
 pub use self::service::Service;
 use super::{Checked, Checker};
+use crate::hard::HardOptions;
 use crate::host::Host;
 use crate::options::Options;
 
 /// The bounds of the contract for a run, while its network has no fault. `None` if fast membership is off.
 pub fn bounds(options: &Options, totem: &TotemConfig) -> Option<Bounds> {
     let config = totem.failure?;
-    let rotation = (options.link.delay + options.link.jitter) * options.ids.len() as u64;
+    let detour = options.hard.as_ref().map_or(0, HardOptions::detour);
+    let rotation = (options.link.delay + options.link.jitter) * options.ids.len() as u64 + detour;
     let [failure, stall_limit, rotation] = [config.timeout.0, config.stall_limit.0, rotation].map(Duration::from_nanos);
     Some(Bounds { failure, stall_limit, rotation })
 }

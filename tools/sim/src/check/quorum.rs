@@ -80,6 +80,11 @@ impl Checker {
         self.verdicts.interrupted.extend(self.views[host].config.filter(|_| !self.views[host].synced));
     }
 
+    /// Records that a host's new daemon does not know the latest quorate ring of the daemons before it.
+    pub fn on_lost_memory(&mut self, host: usize) {
+        self.verdicts.splits.on_lost_memory((self.views[host].node, self.views[host].life));
+    }
+
     /// Records that a host has committed to the ring `seq`.
     pub fn on_commit(&mut self, host: usize, seq: u64) {
         self.verdicts.committed.insert(host, seq);

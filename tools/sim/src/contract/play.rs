@@ -18,8 +18,9 @@ use crate::nanos;
 use crate::options::{Corosync, Options};
 use crate::payload::NUMBERED;
 use crate::quorum_options::Rule;
+use crate::reached::Reached;
 use crate::rng::{mix, Rng};
-use crate::run::{bound, last_panic};
+use crate::run::{self, bound, last_panic, Outcome};
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
@@ -28,6 +29,10 @@ const SECOND: u64 = 1000 * MILLI;
 const RETRY: u64 = 25 * MILLI;
 /// The longest time for the first ring to form, beside a few token timeouts.
 const FORMATION: u64 = 120 * SECOND;
+/// One seed in this many has safe messages. The others keep to agreed ones, which corosync's clients mostly send.
+const SAFE_SEEDS: u64 = 4;
+/// With such a seed, one message in this many is safe.
+const SAFE_MESSAGES: usize = 3;
 
 /// How scenarios are played.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,14 +53,39 @@ pub struct Player {
     pub trace_lines: usize,
 }
 
+/// All results of one run of a scenario.
+struct Played {
+    history: History,
+    sends: Vec<Duration>,
+    reached: Reached,
+}
+
 impl Player {
     /// Plays a scenario. `number` is the run number, which varies the timing between runs with the same seed.
     pub fn play(self, scenario: &Scenario, engine: Engine, number: u32) -> History {
-        self.play_with_sends(scenario, engine, number).0
+        self.play_fully(scenario, engine, number).history
     }
 
     /// The same, and also returns the times at which nodes sent frames.
     pub fn play_with_sends(self, scenario: &Scenario, engine: Engine, number: u32) -> (History, Vec<Duration>) {
+        let Played { history, sends, .. } = self.play_fully(scenario, engine, number);
+        (history, sends)
+    }
+
+    /// Like [`Player::play`], and also returns the hard states that the nodes have entered.
+    pub fn play_with_reach(self, scenario: &Scenario, engine: Engine, number: u32) -> (History, Reached) {
+        let Played { history, reached, .. } = self.play_fully(scenario, engine, number);
+        (history, reached)
+    }
+
+    /// Whether some of the clients' messages are safe. None is in a classic or mixed ring, whose gaps are compared with
+    /// corosync's: a safe message stops all deliveries while any member lacks it.
+    fn sends_safe_messages(self, cluster: &Cluster) -> bool {
+        let is_fast = cluster.fast_membership && cluster.corosync.is_none();
+        is_fast && !self.is_idle && self.seed % SAFE_SEEDS == SAFE_SEEDS - 1
+    }
+
+    fn play_fully(self, scenario: &Scenario, engine: Engine, number: u32) -> Played {
         let mut world = self.world(scenario, engine, number);
         let (mut finished, mut apart) = (None, None);
         let played = catch_unwind(AssertUnwindSafe(|| {
@@ -66,7 +96,13 @@ impl Player {
             }
             world.trace.lines().for_each(|line| println!("{line}"));
             finished = world.witness.take();
-            apart = (engine == Engine::Evensong).then(|| converge(&mut world, scenario)).flatten();
+            if engine == Engine::Corosync {
+                return Ok(());
+            }
+            apart = converge(&mut world, scenario);
+            if apart.is_none() {
+                apart = check_deliveries(&mut world);
+            }
             Ok(())
         }));
         let wrong = world.wrong.map(|wrong| format!("{:?}: {}", wrong.property, wrong.text));
@@ -75,7 +111,8 @@ impl Player {
             world.trace.lines().for_each(|line| println!("{line}"));
         }
         let (records, sends) = finished.or(world.witness).expect("the world must have a witness").finish();
-        (History { records, resolution: Duration::ZERO, broken, apart }, sends)
+        let history = History { records, resolution: Duration::ZERO, broken, apart };
+        Played { history, sends, reached: world.reached }
     }
 
     fn world(self, scenario: &Scenario, engine: Engine, number: u32) -> World {
@@ -165,6 +202,18 @@ fn converge(world: &mut World, scenario: &Scenario) -> Option<String> {
     None
 }
 
+/// Waits until the ring has delivered all messages, and then makes the checks that need the whole history: safe
+/// delivery, and the order in the partitions of a ring. Describes what is missing if the deliveries do not end in time.
+fn check_deliveries(world: &mut World) -> Option<String> {
+    match run::settle(world, bound(world)) {
+        Outcome::Ok => world.wrong = world.checker.at_end().err(),
+        Outcome::Stuck(text) => return Some(format!("after the end of all faults: {text}")),
+        // The world has recorded the violation.
+        Outcome::Wrong(_) | Outcome::Crash(_) => {}
+    }
+    None
+}
+
 /// A scenario that is being played. It advances the simulated time.
 struct Playback<'a> {
     world: &'a mut World,
@@ -230,8 +279,11 @@ impl<'a> Playback<'a> {
             return true;
         }
         let client = world.checker.views[at].observer as usize;
-        let request = |payload| Request::EvsMcastJoined { guarantee: Guarantee::Agreed, payload };
-        world.put(client, NUMBERED as u32, world.clients[client].groups, false, request);
+        let may_be_safe = self.player.sends_safe_messages(&self.scenario.cluster);
+        let is_safe = may_be_safe && world.checker.messages.len().is_multiple_of(SAFE_MESSAGES);
+        let guarantee = if is_safe { Guarantee::Safe } else { Guarantee::Agreed };
+        let request = |payload| Request::EvsMcastJoined { guarantee, payload };
+        world.put(client, NUMBERED as u32, world.clients[client].groups, is_safe, request);
         false
     }
 

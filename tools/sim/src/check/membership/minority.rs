@@ -1,6 +1,9 @@
 //! Minority first: when a ring with a majority of the votes is installed, no node outside it is still quorate in an
 //! earlier ring. Without a quorum provider, a node is quorate in a ring with a majority of the nodelist.
 //!
+//! With a tie-breaker, a ring with half of the votes, rounded down, can be quorate too. Whether it wins the tie depends
+//! on earlier rings, so it counts as a majority once it reports quorum.
+//!
 //! A *promise* is a node's timed commitment not to be quorate without another node. A restarted daemon does not know
 //! what its predecessor promised to absent nodes. Instead of waiting for those promises to expire, its ring may form at
 //! once and withhold quorum. With a quorum provider, such a ring therefore counts as a majority only once it reports
@@ -35,17 +38,18 @@ pub struct MinorityFirst {
     expected: u32,
     has_provider: bool,
     has_device: bool,
+    has_tie_breaker: bool,
     /// The number of configurations examined so far.
     seen: usize,
     /// For each host, the latest majority ring. The entry is `None` if the host is a member of that ring, or if there
     /// has been no majority ring yet.
     omitted_by: Vec<Option<Majority>>,
-    /// The rings that have a majority of the votes but withhold quorum. Such a ring counts as a majority only after it
-    /// has reported quorum.
+    /// The rings that have a majority of the votes but withhold quorum, and those that may win a tie. Such a ring
+    /// counts as a majority only after it has reported quorum.
     suspended: Vec<usize>,
 }
 
-/// A ring with a majority of the votes.
+/// A ring with a majority of the votes, or the winner of a tie.
 #[derive(Clone, Copy, Debug)]
 struct Majority {
     config: usize,
@@ -64,6 +68,7 @@ impl MinorityFirst {
             expected: ids.len() as u32,
             has_provider: quorum.votequorum,
             has_device: quorum.device.is_some(),
+            has_tie_breaker: false,
             seen: 0,
             omitted_by: vec![None; ids.len()],
             suspended: Vec::new(),
@@ -75,19 +80,34 @@ impl MinorityFirst {
         checker.votes = quorum.nodes.iter().map(|node| (node.node, node.votes)).collect();
         let listed: u32 = quorum.nodes.iter().map(|node| node.votes).sum();
         checker.expected = settings.expected.max(listed + settings.device.votes.unwrap_or(0));
+        checker.has_tie_breaker = settings.tie_breaker.is_some();
         let master_wins = checker.has_device && options.quorum.master_wins();
         (!settings.two_node && !master_wins).then_some(checker)
     }
 
-    fn is_majority(&self, config: &Config) -> bool {
+    fn votes_of(&self, config: &Config) -> u32 {
         let present = self.votes.iter().filter(|(node, _)| config.members.contains(node));
-        2 * present.map(|(_, votes)| votes).sum::<u32>() > self.expected
+        present.map(|(_, votes)| votes).sum()
+    }
+
+    fn is_majority(&self, config: &Config) -> bool {
+        2 * self.votes_of(config) > self.expected
+    }
+
+    fn may_win_tie(&self, config: &Config) -> bool {
+        self.has_tie_breaker && self.votes_of(config) == self.expected / 2
     }
 
     pub fn check(&mut self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
         for index in std::mem::replace(&mut self.seen, checker.configs.len())..checker.configs.len() {
             let config = &checker.configs[index];
-            if config.transitional || !self.is_majority(config) {
+            if config.transitional {
+                continue;
+            }
+            if self.may_win_tie(config) {
+                self.suspended.push(index);
+            }
+            if !self.is_majority(config) {
                 continue;
             }
             let is_member = |host: &Host| config.members.contains(&host.id);
@@ -162,7 +182,8 @@ impl MinorityFirst {
         {
             return Ok(());
         }
-        let text = format!("node {} is quorate in {} despite majority {}", host.id.0, ring.name(), majority.name());
+        let winner = if self.is_majority(majority) { "majority" } else { "the tie's winner" };
+        let text = format!("node {} is quorate in {} despite {winner} {}", host.id.0, ring.name(), majority.name());
         wrong(Property::MinorityFirst, text)
     }
 }

@@ -5,6 +5,9 @@
 //! `two_node` excuses splits only until a ring of all nodes is quorate on every node. A client cannot see when
 //! `last_man_standing_window` expires, so the checker assumes that any primary that lacks a node may have lowered the
 //! votes needed for quorum.
+//!
+//! A node's memory of its latest primary must survive a restart and a boot. So only a daemon that starts without its
+//! state directory, or one that emulates corosync, can excuse a split by what it has forgotten.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,9 +47,26 @@ pub struct Splits {
     current: BTreeMap<NodeId, usize>,
     /// The earlier and the later primary of each split.
     found: BTreeSet<(usize, usize)>,
+    /// The daemons that have started without the memory of their predecessors.
+    amnesic: BTreeSet<Incarnation>,
 }
 
 impl Splits {
+    pub fn on_lost_memory(&mut self, daemon: Incarnation) {
+        self.amnesic.insert(daemon);
+    }
+
+    /// Whether two daemons ran on one node, and the memory was lost between them.
+    fn has_forgotten(&self, earlier: Incarnation, later: Incarnation) -> bool {
+        earlier.0 == later.0 && self.amnesic.iter().any(|daemon| earlier < *daemon && *daemon <= later)
+    }
+
+    /// Whether a daemon knows that a primary was quorate, because it or a predecessor was a witness.
+    fn remembers(&self, daemon: Incarnation, primary: &Primary) -> bool {
+        let mut own = primary.witnesses.iter().filter(|witness| witness.0 == daemon.0);
+        own.any(|witness| !self.has_forgotten(*witness, daemon))
+    }
+
     pub fn on_verdict(&mut self, witness: Incarnation, ring: RingId, members: Vec<Incarnation>, quorate: bool) {
         if let Some(old) = self.current.remove(&witness.0).map(|at| &mut self.primaries[at]) {
             let kept = members.iter().filter(|member| old.members.contains(member)).count();
@@ -103,8 +123,8 @@ impl Splits {
             })
     }
 
-    /// Whether this primary can owe its quorum to a restart. That requires quorum options that depend on the members'
-    /// memory of the latest primary. A member must also have forgotten a primary in a restart, and no member may still
+    /// Whether this primary can owe its quorum to a lost memory. That requires quorum options that depend on the members'
+    /// memory of the latest primary. A member must also have forgotten a primary, and no member may still
     /// remember that primary or a later one.
     fn follows_forgotten_primary(&self, at: usize, options: &QuorumOptions, settings: &Settings) -> bool {
         let ring = &self.primaries[at];
@@ -113,16 +133,16 @@ impl Splits {
             _ => 0,
         };
         // With one id in `auto_tie_breaker_node` and an even number of votes, the winner of a tie does not depend on
-        // earlier primaries, so a restart cannot change it.
+        // earlier primaries, so a lost memory cannot change it.
         let has_fixed_holder = listed == 1 && settings.expected.is_multiple_of(2);
         let needs_memory = settings.last_man_standing || settings.tie_breaker.is_some() && !has_fixed_holder;
         let voters = options.nodes.iter().filter(|listed| ring.nodes().any(|node| node == listed.node));
         let is_majority = 2 * voters.map(|listed| listed.votes).sum::<u32>() > settings.expected;
 
         let earlier = || self.primaries[..at].iter();
-        let remembered = earlier().rposition(|old| ring.members.iter().any(|member| old.witnesses.contains(member)));
-        let restarted = |(node, life): &Incarnation| ring.members.iter().any(|now| now.0 == *node && now.1 != *life);
-        let forgotten = earlier().rposition(|old| old.members.iter().any(restarted));
+        let remembered = earlier().rposition(|old| ring.members.iter().any(|member| self.remembers(*member, old)));
+        let has_forgotten = |then: &Incarnation| ring.members.iter().any(|now| self.has_forgotten(*then, *now));
+        let forgotten = earlier().rposition(|old| old.members.iter().any(has_forgotten));
         // If no member remembers a primary, only several tie-breaker ids without `wait_for_all` are an excuse.
         let has_claim = remembered.is_some() || listed > 1 && !settings.wait_for_all;
         needs_memory && (!is_majority || settings.wait_for_all) && has_claim && forgotten > remembered
@@ -136,15 +156,19 @@ mod tests {
     use super::*;
 
     /// Whether the splits of a history of five nodes are documented. In `history`, `123` is a quorate ring of nodes 1,
-    /// 2 and 3, and `r1` is a restart of node 1.
+    /// 2 and 3, `r1` is a restart of node 1, and `w1` is one with a wiped state directory.
     fn is_excused(options: &QuorumOptions, history: &str) -> bool {
         let (mut splits, mut lives) = (Splits::default(), [0; 6]);
         for (seq, step) in (0..).zip(history.split(' ')) {
             let nodes = step.chars().filter_map(|digit| digit.to_digit(10));
-            nodes.clone().for_each(|node| lives[node as usize] += u32::from(step.starts_with('r')));
+            let is_restart = step.starts_with(['r', 'w']);
+            nodes.clone().for_each(|node| lives[node as usize] += u32::from(is_restart));
             let members: Vec<Incarnation> = nodes.map(|node| (NodeId(node), lives[node as usize])).collect();
             for member in &members {
-                splits.on_verdict(*member, RingId { rep: members[0].0, seq }, members.clone(), !step.starts_with('r'));
+                if step.starts_with('w') {
+                    splits.on_lost_memory(*member);
+                }
+                splits.on_verdict(*member, RingId { rep: members[0].0, seq }, members.clone(), !is_restart);
             }
         }
         assert!(!splits.found.is_empty(), "{history} has no split");
@@ -155,14 +179,21 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_excuses_a_split_only_if_it_erased_the_latest_primary() {
+    fn a_lost_state_directory_excuses_a_split_only_if_it_held_the_latest_primary() {
         let options = QuorumOptions { auto_tie_breaker: true, wait_for_all: Some(true), ..QuorumOptions::default() };
-        assert!(is_excused(&options, "12345 123 12 r3 345"));
+        assert!(is_excused(&options, "12345 123 12 w3 345"));
         assert!(
-            !is_excused(&options, "12345 12 r3 345"),
-            "the restart must not explain the split: nodes 4 and 5 remember the primary that node 3 has forgotten"
+            !is_excused(&options, "12345 12 w3 345"),
+            "the loss must not explain the split: nodes 4 and 5 remember the primary that node 3 has forgotten"
         );
-        assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "a ring of all nodes must end the excuse");
+        assert!(!is_excused(&options, "12345 123 12 w3 345 12345 12 345"), "a ring of all nodes must end the excuse");
+    }
+
+    #[test]
+    fn a_restart_excuses_no_split() {
+        let options = QuorumOptions { auto_tie_breaker: true, wait_for_all: Some(true), ..QuorumOptions::default() };
+        assert!(!is_excused(&options, "12345 123 12 r3 345"));
+        assert!(!is_excused(&options, "12345 w3 123 12 r3 345"), "a loss before the primary must not count");
     }
 
     #[test]
