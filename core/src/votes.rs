@@ -25,6 +25,9 @@ pub struct QuorumRule {
     /// The nodes that may be the tie-breaker node, whose side wins a tie. An empty list means that any node could be
     /// the tie-breaker node. `None` means that no tie-breaker is configured.
     pub tie_holders: Option<Vec<NodeId>>,
+    /// With a tie-breaker, the members and their votes for each ring that is or may be the latest quorate one. If the
+    /// total is odd, only a side with half of that ring's votes can win a tie.
+    pub tie_rings: Vec<Vec<(NodeId, u32)>>,
     /// The members of this node's ring if that ring is quorate, and an empty list if it is not. `None` means that there
     /// is no quorum provider.
     pub quorate_members: Option<Vec<NodeId>>,
@@ -94,21 +97,24 @@ impl QuorumRule {
     /// the nodes for which `has` is true.
     pub(crate) fn is_outvoted(&self, votes: u64, has: impl Fn(NodeId) -> bool) -> bool {
         let rest = u64::from(self.total).saturating_sub(votes);
-        let has_help = match self.wins_tie(&has) {
-            // Against a majority, which an odd total allows, votes from outside the quorate ring win no tie.
-            Some(true) if rest >= self.unaided.into() => self.has_half_of_quorate_ring(&has),
-            Some(wins) => wins,
-            None => true,
+        let Some(has_holder) = self.wins_tie(&has) else {
+            let has_claim = votes >= self.unaided.min(self.with_help).into();
+            return !has_claim && self.could_suffice(rest, |node| !has(node));
         };
-        let has_claim = votes >= self.unaided.into() || votes >= self.with_help.into() && has_help;
-        !has_claim && self.could_suffice(rest, |node| !has(node))
-    }
 
-    /// Whether this node's ring is quorate, and the members for which `has` is true have at least half of its votes.
-    fn has_half_of_quorate_ring(&self, has: impl Fn(NodeId) -> bool) -> bool {
-        let members = self.quorate_members.iter().flatten().copied();
-        let selected = self.sum(members.clone().filter(|node| has(*node)));
-        self.has_quorum() && 2 * selected >= self.sum(members)
+        // With an odd total, a tie faces a majority, so the count alone decides nothing. Votequorum lets the side win
+        // that succeeds the latest quorate ring, and votes from outside that ring make no side its successor.
+        if votes >= self.unaided.into() {
+            let is_tie = rest == u64::from(self.total / 2);
+            let may_be_successor = self.tie_rings.iter().any(|ring| has_half(ring, |node| !has(node)));
+            return is_tie && !has_holder && may_be_successor;
+        }
+        let wins_tie = has_holder && votes >= self.with_help.into();
+        if rest >= self.unaided.into() {
+            let is_successor = self.has_quorum() && self.tie_rings.iter().all(|ring| has_half(ring, &has));
+            return !(wins_tie && is_successor);
+        }
+        !wins_tie && self.could_suffice(rest, |node| !has(node))
     }
 
     /// Whether an outside node could rely on the promises of these sorted `members` that they will not be quorate
@@ -170,6 +176,13 @@ impl QuorumRule {
     }
 }
 
+/// Whether the members of `ring` for which `has` is true have at least half of its votes.
+fn has_half(ring: &[(NodeId, u32)], has: impl Fn(NodeId) -> bool) -> bool {
+    let all: u64 = ring.iter().map(|(_, votes)| u64::from(*votes)).sum();
+    let selected: u64 = ring.iter().filter(|(node, _)| has(*node)).map(|(_, votes)| u64::from(*votes)).sum();
+    2 * selected >= all
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -191,16 +204,52 @@ mod tests {
         assert_eq!(halves(Some(&[])), [(true, true); 2]);
     }
 
+    /// The rule of a quorate node among `total`, with node 1 as the tie-breaker of these possibly latest `rings`.
+    fn odd(total: u32, rings: &[&[u32]]) -> QuorumRule {
+        let tie_rings = Vec::from_iter(rings.iter().map(|ring| Vec::from_iter(ring.iter().map(|id| (NodeId(*id), 1)))));
+        QuorumRule {
+            with_help: total / 2,
+            tie_holders: Some(vec![NodeId(1)]),
+            quorate_members: Some(rings[0].iter().copied().map(NodeId).collect()),
+            tie_rings,
+            ..QuorumRule::majority_of(&Vec::from_iter((1..=total).map(NodeId)))
+        }
+    }
+
+    fn is_outvoted(rule: &QuorumRule, side: &[u32]) -> bool {
+        rule.is_outvoted(side.len() as u64, |node| side.contains(&node.0))
+    }
+
     #[test]
     fn two_of_five_win_a_tie_only_with_half_of_the_quorate_ring() {
-        let rule = QuorumRule {
-            with_help: 2,
-            tie_holders: Some(vec![NodeId(1)]),
-            quorate_members: Some([1, 2, 3, 4].map(NodeId).to_vec()),
-            ..QuorumRule::majority_of(&[1, 2, 3, 4, 5].map(NodeId))
-        };
-        let is_outvoted = |side: [u32; 2]| rule.is_outvoted(2, |node| side.contains(&node.0));
-        assert_eq!([[1, 2], [1, 5]].map(is_outvoted), [false, true]);
+        let rule = odd(5, &[&[1, 2, 3, 4]]);
+        assert!(!is_outvoted(&rule, &[1, 2]));
+        assert!(is_outvoted(&rule, &[1, 5]));
+    }
+
+    #[test]
+    fn a_majority_with_outside_votes_yields_to_the_winner_of_an_odd_tie() {
+        assert!(is_outvoted(&odd(3, &[&[1, 2]]), &[2, 3]));
+        assert!(!is_outvoted(&odd(3, &[&[1, 2, 3]]), &[2, 3]));
+        assert!(!is_outvoted(&odd(5, &[&[1, 2]]), &[2, 3, 4, 5]));
+    }
+
+    #[test]
+    fn a_side_must_win_an_odd_tie_against_every_ring_that_may_be_the_latest() {
+        let rule = odd(3, &[&[1, 2], &[1, 2, 3]]);
+        assert!(is_outvoted(&rule, &[1]));
+        assert!(is_outvoted(&rule, &[2, 3]));
+    }
+
+    #[test]
+    fn exactly_one_side_of_any_split_of_an_odd_cluster_keeps_quorum() {
+        for ring in [&[1, 2][..], &[1, 2, 3], &[1, 2, 3, 4], &[1, 2, 3, 4, 5]] {
+            let rule = odd(5, &[ring]);
+            for bits in 0..32 {
+                let (one, other): (Vec<u32>, Vec<u32>) = (1..=5).partition(|node| bits >> (node - 1) & 1 == 1);
+                assert_ne!(is_outvoted(&rule, &one), is_outvoted(&rule, &other), "{one:?} after the ring {ring:?}");
+            }
+        }
     }
 
     #[test]

@@ -132,6 +132,7 @@ impl Votequorum {
             with_help,
             unaided,
             tie_holders: self.state.tie_holders(),
+            tie_rings: self.state.tie_rings(),
             quorate_members: Some(if self.state.shows_quorum() {
                 self.state.shown.members.clone()
             } else {

@@ -262,6 +262,19 @@ impl LocalState {
         Some(holders.filter(|_| self.history.primary().epoch > Epoch::START).collect())
     }
 
+    /// The members and their votes for each ring that is or may be the latest primary, if a tie-breaker is configured.
+    pub fn tie_rings(&self) -> Vec<Vec<(NodeId, u32)>> {
+        if self.settings.tie_breaker.is_none() {
+            return Vec::new();
+        }
+        let mut rings = Vec::from_iter(self.history.candidates().map(|primary| primary.members.clone()));
+        rings.retain(|ring| !ring.is_empty());
+        if self.view.synchronizing {
+            rings.push(self.as_primary().members);
+        }
+        rings
+    }
+
     /// Whether the new ring starts `last_man_standing_window`. `shrank` is true if a member of the previous ring is
     /// absent.
     pub fn starts_lms_window(&self, shrank: bool) -> bool {
