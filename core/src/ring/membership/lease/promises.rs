@@ -20,7 +20,8 @@
 //!
 //! Such a ring already chooses the tie-breaker node and can lower the threshold, so a part of it could be quorate
 //! without the member that made the promise. All members therefore *share* the debt: until it ends, a ring that lacks
-//! one of them withholds quorum too, unless it is known to be a majority of the whole cluster.
+//! one of them withholds quorum too, unless it is known to be a majority of the whole cluster. The next daemon
+//! inherits such a debt as a promise to each of those members.
 
 use std::collections::BTreeMap;
 
@@ -135,6 +136,7 @@ impl Promises {
             let until = self.shared.entry(*node).or_default();
             *until = (*until).max(now + owed);
         }
+        self.needs_record = true;
     }
 
     /// Drops the promises to all nodes but these sorted `members`, and the shared debts. It also drops all inherited
@@ -161,6 +163,10 @@ impl Promises {
     #[cold]
     fn record(&mut self, now: Instant) -> Inherited {
         let mut ends = self.inherited.clone();
+        for (node, end) in &self.shared {
+            let recorded = ends.entry(*node).or_default();
+            *recorded = (*end).max(*recorded);
+        }
         for (node, end) in self.ends() {
             let recorded = ends.entry(node).or_default();
             *recorded = (end + RECORD_AHEAD).max(*recorded);
@@ -313,11 +319,11 @@ impl Promises {
     }
 
     /// Drops the previous daemon's promise to a member whose daemon has ended. That daemon was on a ring with this one,
-    /// so it was the holder or has succeeded it.
+    /// so it was the holder or has succeeded it. The promise may also stand for a shared debt, which outlives a member.
     pub fn release_inherited(&mut self, node: NodeId) {
-        let removed = self.inherited.remove(&node);
-        if removed.is_some() {
-            self.needs_record = true;
+        if let Some(end) = self.inherited.remove(&node) {
+            let until = self.shared.entry(node).or_default();
+            *until = (*until).max(end);
         }
     }
 
@@ -594,6 +600,25 @@ mod tests {
         assert_eq!(owed(&[1, 2], &lowered), Ok(5000));
         assert_eq!(owed(&[1, 2], &without_nodelist), Ok(5000));
         assert_eq!(owed(&[1, 2, 4], &tied), Ok(0));
+    }
+
+    #[test]
+    fn a_successor_keeps_the_shared_debt_even_after_that_member_has_ended() {
+        let four = QuorumRule::majority_of(&ids(&[1, 2, 3, 4]));
+        let tied = QuorumRule { with_help: 2, tie_holders: Some(ids(&[1])), ..four.clone() };
+        let mut predecessor = Promises::default();
+        let permit = predecessor.permit(&ids(&[1, 2, 3]), &[], Change::Other, &four, at(0));
+        predecessor.adopt(permit.expect("the permit was refused"));
+        predecessor.share(at(8).since(at(0)), at(0));
+
+        let mut promises = Promises::default();
+        promises.inherit(predecessor.take_record(at(0)).expect("a new debt must be recorded"), at(0));
+        let owed = |promises: &Promises| {
+            promises.permit(&ids(&[1, 2]), &[], Change::Other, &tied, at(3)).map(|permit| permit.owed().as_millis())
+        };
+        assert_eq!(owed(&promises), Ok(5000));
+        promises.release_inherited(NodeId(3));
+        assert_eq!(owed(&promises), Ok(5000));
     }
 
     #[test]
