@@ -135,6 +135,12 @@ impl QuorumRule {
         has_rest && (self.is_outvoted(rest, is_outside) || !self.could_be_quorate(members))
     }
 
+    /// Whether `two_node` or a device gives these sorted `members` and their `rivals` an equal claim to quorum, so that
+    /// the rivals rely on no promise of the members.
+    pub(crate) fn have_equal_claim(&self, members: &[NodeId], rivals: &[NodeId]) -> bool {
+        self.could_be_quorate(rivals) && !self.is_majority(members.iter().copied()) && !self.may_be_relied_on(members)
+    }
+
     /// Whether these nodes could be quorate by what an earlier ring has decided: it has chosen the tie-breaker node, or
     /// lowered the threshold. Without a nodelist, a lowered threshold looks like any other.
     pub(crate) fn depends_on_earlier_ring(&self, nodes: &[NodeId]) -> bool {

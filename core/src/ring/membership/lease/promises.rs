@@ -50,8 +50,8 @@ pub enum Change {
 pub struct Permit {
     members: Vec<NodeId>,
     could_be_quorate: bool,
-    /// The former members that have rejected this node.
-    rivals: Vec<NodeId>,
+    /// The former members that rely on no promise, because they have an equal claim to quorum.
+    waived: Vec<NodeId>,
     owed: Span,
 }
 
@@ -288,10 +288,10 @@ impl Promises {
 
     /// Whether quorum on the adopted ring would break a promise to a former member that relies on it.
     pub fn is_broken_by_quorum(&self, now: Instant) -> bool {
-        let is_rival = |node: &NodeId| self.adopted.as_ref().is_some_and(|ring| ring.rivals.contains(node));
+        let is_waived = |node: &NodeId| self.adopted.as_ref().is_some_and(|ring| ring.waived.contains(node));
         self.made.iter().any(|(node, promise)| {
             let is_outside = !self.may_promise(*node);
-            is_outside && !is_rival(node) && self.end_of(promise) > now
+            is_outside && !is_waived(node) && self.end_of(promise) > now
         })
     }
 
@@ -351,52 +351,34 @@ impl Promises {
         }
     }
 
-    /// Until when the promises to former members forbid a ring of these `members`. `rivals` are the former members that
-    /// have rejected this node.
-    fn made_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
-        // If the rivals could be quorate too (`two_node`, a quorum device), neither side gives up quorum, and each
-        // would wait for the other to confirm a new ring. So the promises to the rivals then forbid only a ring that is
-        // a majority.
-        let is_rivalry = rule.could_be_quorate(rivals) && !rule.is_majority(members.iter().copied());
-        let is_absent = |node: &NodeId| members.binary_search(node).is_err();
-        let is_waived = |node: &NodeId| is_rivalry && rivals.contains(node);
-
-        let binding = self.made.iter().filter(|(node, _)| is_absent(node) && !is_waived(node));
-        match binding.map(|(_, promise)| self.end_of(promise)).max() {
-            Some(last) if rule.could_be_quorate(members) => last,
-            _ => Instant(0),
-        }
+    /// Until when the promises to former members forbid a ring of these `members`, without those that are `waived`.
+    fn made_until(&self, members: &[NodeId], waived: &[NodeId], rule: &QuorumRule) -> Instant {
+        let binding = self.made.iter().filter(|(node, _)| !waived.contains(node));
+        let ends = binding.map(|(node, promise)| (*node, self.end_of(promise)));
+        last_end_outside(members, ends, || rule.could_be_quorate(members))
     }
 
     /// Until when this node's promises as a candidate forbid a ring of these `members`. A candidate has missed the
     /// other nodes' rings, which may have moved the tie-breaker, so it assumes that any node could decide a tie.
     fn as_candidate_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
-        let absent = self.as_candidate.iter().filter(|(node, _)| members.binary_search(node).is_err());
-        match absent.map(|(_, promise)| promise.until).max() {
-            Some(last) if rule.with_any_tie_holder().could_be_quorate(members) => last,
-            _ => Instant(0),
-        }
+        let ends = self.as_candidate.iter().map(|(node, promise)| (*node, promise.until));
+        last_end_outside(members, ends, || rule.with_any_tie_holder().could_be_quorate(members))
     }
 
     /// Until when the previous daemon's promises keep a ring of these `members` from being quorate.
     fn inherited_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
-        let absent = self.inherited.iter().filter(|(node, _)| members.binary_search(node).is_err());
-        match absent.map(|(_, until)| *until).max() {
-            Some(last) if rule.may_be_relied_on(members) => last,
-            _ => Instant(0),
-        }
+        let ends = self.inherited.iter().map(|(node, until)| (*node, *until));
+        last_end_outside(members, ends, || rule.may_be_relied_on(members))
     }
 
     /// Until when the debts that this node shares with absent nodes keep a ring of these `members` from being quorate.
     fn shared_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
-        let absent = self.shared.iter().filter(|(node, _)| members.binary_search(node).is_err());
-        match absent.map(|(_, until)| *until).max() {
-            Some(last) if rule.depends_on_earlier_ring(members) => last,
-            _ => Instant(0),
-        }
+        let ends = self.shared.iter().map(|(node, until)| (*node, *until));
+        last_end_outside(members, ends, || rule.depends_on_earlier_ring(members))
     }
 
-    /// Permits a ring of these sorted `members`, or returns the time from which it will be permitted.
+    /// Permits a ring of these sorted `members`, or returns the time from which it will be permitted. `rivals` are the
+    /// former members that have rejected this node.
     pub fn permit(
         &self,
         members: &[NodeId],
@@ -407,7 +389,9 @@ impl Promises {
     ) -> Result<Permit, Instant> {
         assert!(members.is_sorted(), "the members of a ring must be sorted");
         let is_merge = change == Change::Merge;
-        let made_until = self.made_until(members, rivals, rule);
+        // With an equal claim, neither side gives up quorum, and each would wait for the other to confirm a new ring.
+        let waived = if rule.have_equal_claim(members, rivals) { rivals } else { &[] };
+        let made_until = self.made_until(members, waived, rule);
         let as_candidate_until = self.as_candidate_until(members, rule);
         let could_be_quorate = rule.could_be_quorate(members);
 
@@ -438,7 +422,7 @@ impl Promises {
         if is_merge && owes_little {
             return Err(now + owed);
         }
-        Ok(Permit { members: members.to_vec(), could_be_quorate, rivals: rivals.to_vec(), owed })
+        Ok(Permit { members: members.to_vec(), could_be_quorate, waived: waived.to_vec(), owed })
     }
 
     /// Records the ring that this node adopts. If it could be quorate, promises to nodes outside it are not renewed.
@@ -454,6 +438,21 @@ impl Promises {
     /// The adopted ring has ended, or was never installed.
     pub fn abandon(&mut self) {
         self.adopted = None;
+    }
+}
+
+/// The last of the `ends` of promises to nodes outside the sorted `members`, if such promises `bind` that ring.
+fn last_end_outside(
+    members: &[NodeId],
+    ends: impl Iterator<Item = (NodeId, Instant)>,
+    bind: impl FnOnce() -> bool,
+) -> Instant {
+    let outside = ends.filter(|(node, _)| members.binary_search(node).is_err());
+    let Some(last) = outside.map(|(_, end)| end).max() else { return Instant(0) };
+    if bind() {
+        last
+    } else {
+        Instant(0)
     }
 }
 
@@ -498,6 +497,18 @@ mod tests {
             [Ok(at(0)), Ok(at(0)), Err(at(8))]
         );
         assert_eq!(ask(&promises, &[1, 2], 8), Ok(at(0)));
+    }
+
+    #[test]
+    fn a_promise_to_a_rival_is_waived_with_a_device_but_not_with_a_tie_breaker() {
+        let with_device = QuorumRule { with_help: 2, ..QuorumRule::majority_of(&ids(&[1, 2, 3, 4])) };
+        let with_doubtful_tie = QuorumRule { tie_holders: Some(ids(&[1, 3])), ..with_device.clone() };
+        let ask = |rule| {
+            let permit = after_visit().permit(&ids(&[1, 2]), &ids(&[3, 4]), Change::Other, rule, at(1));
+            permit.map(|permit| permit.owed())
+        };
+        assert_eq!(ask(&with_device), Ok(Span::ZERO));
+        assert_eq!(ask(&with_doubtful_tie), Err(at(8)));
     }
 
     #[test]
