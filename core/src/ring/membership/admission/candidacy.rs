@@ -4,7 +4,8 @@
 //! status requests. `admission` uses this evidence to decide which rings merge. Before a node that was removed is
 //! readmitted, it must answer the requests of a *probation* period. Late answers count, because a path that only delays
 //! packets can carry the ring. Two unanswered requests cancel one answer, so a node stays out if it misses more than
-//! two thirds of them.
+//! two thirds of them. The answers must also span some time: a node that wakes up answers all old requests at once,
+//! and that does not show that it will run for long enough to complete a merge.
 
 use std::cmp::Reverse;
 
@@ -20,6 +21,9 @@ use crate::wire::status::{flag, Status};
 pub const PERIOD: Span = Span::from_millis(200);
 /// A longer gap between two answers breaks the contact, unless the round trips of the path explain it.
 pub const GAP: Span = Span(3 * PERIOD.0);
+/// The time that the answers of a probation must span. On a LAN, the requests for enough answers take longer than this,
+/// so it delays only a node whose answers come in a burst.
+const LEAST_SPAN: Span = Span(SHORT_WAIT.0 / 2);
 /// A foreign node is polled for this long after the last sign of it.
 pub const INTEREST: Span = Span::from_millis(3000);
 /// A running node that stays outside the ring for this long is reported as a fault. The constant has a second use: in a
@@ -88,6 +92,8 @@ pub struct Candidacy {
     reported: bool,
     /// The part of a probation that the node's answers have covered.
     served: Span,
+    /// When the node was last removed from this node's ring.
+    removed: Instant,
     /// What remains of the probation that the node imposes on this one, according to its latest status.
     imposed: Span,
     /// When the node last answered after a long silence.
@@ -192,7 +198,17 @@ impl Candidacy {
         let contact = self.contact(now)?;
         let missing_contact = if wait > SHORT_WAIT { wait - contact } else { Span::ZERO };
         let missing_answers = wait.min(SHORT_WAIT) - self.served;
-        Some(missing_contact.max(missing_answers))
+        let missing_time = wait.min(LEAST_SPAN) - self.answered_for();
+        Some(missing_contact.max(missing_answers).max(missing_time))
+    }
+
+    /// The time that the node's answers have spanned since its last long silence. The time before its removal does not
+    /// count, so that the ring delivers between the two changes. Nor does the time since the latest answer, because the
+    /// node may have paused again.
+    fn answered_for(&self) -> Span {
+        let Some(contact) = self.contact else { return Span::ZERO };
+        let began = self.awoke.max(self.removed);
+        contact.latest.since(began)
     }
 
     /// How much longer the node keeps this one on probation; zero without contact.
@@ -262,6 +278,11 @@ impl Candidacy {
         self.running = if self.is_polled(now) { Some(Series::continued(lasted, now)) } else { None };
     }
 
+    /// Records that a ring without the node has synchronized, which begins the node's probation.
+    pub fn on_removal(&mut self, now: Instant) {
+        self.removed = now;
+    }
+
     /// Counts a request as unanswered, until `on_answer` makes up for it.
     pub fn on_request(&mut self) {
         self.served = self.served - PERIOD / 2;
@@ -278,8 +299,8 @@ impl Candidacy {
             self.awoke = now;
         }
 
-        // A node that wakes up answers all old requests at once. That covers at most half of a probation: if it runs
-        // only for moments, a few such silences within its merge would exceed the stall limit.
+        // Answers to the requests of a long silence cover at most half of a probation. Otherwise a node that loses most
+        // packets would pass as soon as a healthy one, and the slow merge with it would keep the healthy one waiting.
         let answers_old_request = path.answered < self.awoke;
         let most = if answers_old_request { self.served.max(SHORT_WAIT / 2) } else { SHORT_WAIT * 3 / 2 };
         // In a large cluster, the requests of one of the two nodes serve both.

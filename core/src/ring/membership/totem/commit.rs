@@ -327,8 +327,9 @@ impl Membership {
             // because the stamp that it echoes must first become too old. So this polling must last longer than that.
             let extra = if env.data_path == DataPath::Multicast { INTEREST } else { Span::ZERO };
             self.poll(node, terms.timeout + extra, env.now);
-            let Peer { budget, awaits_news, .. } = self.peers.meet(node, member.incarnation);
+            let Peer { budget, candidacy, awaits_news, .. } = self.peers.meet(node, member.incarnation);
             *awaits_news = true;
+            candidacy.on_removal(env.now);
 
             // A ring without a majority charges nothing, because it cannot tell which side caused the stall. A member
             // that was merely omitted from the ring is not charged either.
