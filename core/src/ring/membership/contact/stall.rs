@@ -114,7 +114,9 @@ impl StallClock {
     }
 
     /// Restarts the time that counts towards the stall limit. The monitor calls this when it rejects a member, while a
-    /// quorum device is awaited, and when it forms a new ring because the limit was reached.
+    /// quorum device is awaited, and when it forms a new ring because the limit was reached. The time also restarts
+    /// when a ring has synchronized. The stall itself lasts until a ring delivers, so that rings which form again and
+    /// again without delivering still end in a removal.
     pub fn restart_wait(&mut self, now: Instant) {
         self.restarted = now;
     }

@@ -302,6 +302,8 @@ impl Membership {
             return;
         }
         self.state = State::Settled;
+        // Every member has got its messages through, so none of them has to answer for the time that the change took.
+        self.monitor.stalls.restart_wait(env.now);
         self.disruptions.on_synchronized(&env.config, env.now);
         let former = self.monitor.leases.on_synchronized(self.exchange.last_stamp());
         if let Some(terms) = self.monitor.leases.terms {
