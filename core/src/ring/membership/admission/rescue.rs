@@ -98,14 +98,32 @@ impl Membership {
         candidates.retain(|node| !self.watches(*node) && !has_outvoted_hosts(*node));
         let ring = union(&candidates, hosts);
 
-        // After the threshold has been lowered, only former members are known not to raise it again.
-        let is_lowered = !self.rule.counts_absent_nodes();
-        let may_raise_threshold = is_lowered && ring.iter().any(|node| !self.members.contains(node));
         let has_guests = ring.len() > hosts.len();
-        if !has_guests || may_raise_threshold || !self.rule.could_be_quorate(&ring) {
+        if !has_guests || !self.could_keep_quorum(&ring) {
             return None;
         }
         Some(ring)
+    }
+
+    /// Whether the next `ring` could take over the quorum of the installed one.
+    ///
+    /// A lowered threshold counts only the votes of the installed ring. Other votes count towards the threshold of the
+    /// full configuration instead. The absent members know nothing of those votes, and do not step down for them. So
+    /// they must be known to have left the ring, and must be too few for a quorum of their own.
+    fn could_keep_quorum(&self, ring: &[NodeId]) -> bool {
+        let rule = &self.rule;
+        if rule.counts_absent_nodes() {
+            return rule.could_be_quorate(ring);
+        }
+        let (present, absent): (Vec<NodeId>, Vec<NodeId>) = self.members.iter().partition(|node| ring.contains(node));
+        if rule.could_be_quorate(&present) {
+            return true;
+        }
+
+        let all_votes = rule.sum(rule.votes.keys().copied());
+        let is_full_majority = 2 * rule.sum(ring.iter().copied()) > all_votes;
+        let have_absent_left = absent.iter().all(|node| !self.shares_ring(*node));
+        is_full_majority && have_absent_left && !rule.could_be_quorate(&absent)
     }
 
     /// Whether the rescue waits for a node that `ring` lacks. Usually it does so only while quorum is not about to end.
