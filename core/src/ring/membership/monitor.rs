@@ -20,7 +20,7 @@ mod silence;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{NodeId, RingId};
 
 use self::silence::CommonSilence;
 use super::cause::Cause;
@@ -120,6 +120,8 @@ pub struct Monitor {
     pub stalls: StallClock,
     pub pacer: Pacer,
     pub sync: SyncWait,
+    /// The last watched ring that has counted its votes.
+    counted: RingId,
     newest: Newest,
     silence: CommonSilence,
     /// When the sequence number was last seen to grow in consecutive checks without a token visit in between.
@@ -154,6 +156,12 @@ impl Monitor {
         }
         self.silence.end();
         self.leases.watch(agreement, me, now);
+    }
+
+    /// The watched ring is about to count its votes, and to report its members to the quorum clients.
+    pub fn on_vote_count(&mut self) {
+        self.counted = self.leases.ring;
+        self.leases.on_vote_count();
     }
 
     /// Records a token visit in which this node has `sent` frames. `progress` is true if the ring is delivering. If it
@@ -665,7 +673,7 @@ impl Monitor {
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
             stalled: scene.peers[node].budget.level_at(now),
-            is_joining: self.is_joining(member),
+            is_joining: member.since > self.stalls.progress(),
             juniority: member.since.since(earliest_since).0 / SAME_AGE.0,
         }
     }
@@ -697,10 +705,6 @@ impl Monitor {
         }
         let mut accused = self.leases.all().filter(|(node, _)| accuser.rejects.contains(node));
         accused.all(|(_, member)| member.responses.waited(now) >= terms.lease() / 2)
-    }
-
-    fn is_joining(&self, member: &Member) -> bool {
-        member.since > self.stalls.progress()
     }
 
     /// Whether `accuser` has rejected nodes for their stalls, and this node's own evidence agrees for all of them.

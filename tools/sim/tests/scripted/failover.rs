@@ -146,6 +146,49 @@ fn three_nodes_survive_the_longest_documented_silence_and_hang() {
     }
 }
 
+/// Host 1 restarts, and hangs for three quarters of the stall limit as soon as `is_due`.
+fn assert_new_member_survives_a_hang(case: Case, is_due: impl Fn(&Scenario) -> bool) {
+    let mut options = case.options();
+    // With this delay, a rotation takes longer than a step of `wait_for`.
+    options.link.delay = 5 * MILLI;
+    let mut scenario = Scenario::with(options);
+    scenario.wait_for_one_ring(10_000);
+    scenario.stop(1);
+    scenario.run(5000);
+    scenario.start(1);
+    scenario.wait_for("the moment of the hang", 5000, |scenario| {
+        if is_due(scenario) {
+            return None;
+        }
+        Some(format!("host 0 has the members {:?}", scenario.members(0)))
+    });
+
+    let rings = scenario.rings(0);
+    let hang_ms = Case { setting: None, ..case }.failure_ms() * 3 / 4;
+    scenario.pause(1, hang_ms);
+    scenario.run(hang_ms + 5000);
+    assert_eq!(scenario.rings(0), rings, "{case:?}");
+    scenario.end();
+}
+
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn a_daemon_that_hangs_just_after_it_has_joined_gets_the_stall_limit() {
+    let case = Case { nodes: 3, setting: Some(1000), bad: 1 };
+    assert_new_member_survives_a_hang(case, |scenario| (0..3).all(|host| scenario.members(host).len() == 3));
+}
+
+/// With a long failure timeout, `Terms::admission` is much shorter than the stall limit.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn a_daemon_that_hangs_just_after_its_vote_was_counted_gets_the_stall_limit() {
+    let case = Case { nodes: 16, setting: None, bad: 1 };
+    assert_new_member_survives_a_hang(case, |scenario| {
+        let checker = &scenario.world.checker;
+        checker.quorate_in(0).is_some_and(|config| checker.configs[config].members.len() == 16)
+    });
+}
+
 /// An exception of the contract. Host 1 restarts while host 2 is cut off, and host 0 has been down.
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]

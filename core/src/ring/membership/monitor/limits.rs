@@ -167,16 +167,16 @@ impl Monitor {
         }
     }
 
-    /// For how long `node` may stall the ring. The stall limit protects members, so a node that is still joining gets
-    /// only the failure timeout. While a merged ring forms, this node's clients may still have quorum in a ring without
-    /// that node. Rejecting the node then takes nothing from those clients, and may happen sooner.
+    /// For how long `node` may stall the ring. The stall limit protects a node as soon as clients can have seen it as a
+    /// member, which is when its ring is installed. Before that, a guest gets only the failure timeout. Until a merged
+    /// ring counts its votes, this node's clients may still have quorum in a ring without that node. Rejecting the node
+    /// then takes nothing from those clients, and may happen sooner.
     fn stall_timeout(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Span {
-        let is_joining = self.leases.get(node).is_some_and(|member| self.is_joining(member));
-        let base = if is_joining { terms.timeout } else { terms.stall_limit };
+        let base = if scene.is_guest(node) { terms.timeout } else { terms.stall_limit };
         let full = base + self.leases.raised() + LIMIT_MARGIN;
 
-        let is_forming = *scene.state != State::Settled;
-        if is_forming && scene.rule.has_quorum_without(node) {
+        let has_counted_votes = self.counted == self.leases.ring;
+        if !has_counted_votes && scene.rule.has_quorum_without(node) {
             full.min(terms.admission())
         } else {
             full

@@ -292,7 +292,7 @@ impl Membership {
     /// The quorum provider is about to count the votes of the installed ring.
     pub fn on_vote_count(&mut self) {
         if self.state == State::Synchronizing {
-            self.monitor.leases.on_vote_count();
+            self.monitor.on_vote_count();
         }
     }
 
