@@ -6,6 +6,7 @@ mod faults;
 mod inherited;
 mod inline_key;
 pub mod quorum;
+mod quorum_memory;
 mod readers;
 
 pub use data_path::DataPath;
@@ -13,11 +14,13 @@ pub use failure::{FailureConfig, FAILURE_TIMEOUT_MS};
 pub use faults::{faults, Bound, Fault};
 pub use inherited::Inherited;
 pub use inline_key::InlineKey;
+pub use quorum_memory::{QuorumMemory, RememberedRing};
 pub use readers::ReaderLimits;
 
 use evensong_proto::ids::NodeId;
 
 use self::quorum::QuorumOptions;
+use crate::ring::number;
 use crate::time::Span;
 use crate::wire::frame::MCAST_HEADER;
 
@@ -37,6 +40,9 @@ pub struct NodeConfig {
     pub last_ring_seq: u64,
     /// The membership promises of the previous daemon on this machine. Only the value at startup is used.
     pub inherited: Inherited,
+    /// The last [`Output::StoreQuorumMemory`](crate::output::Output::StoreQuorumMemory) of an earlier daemon on this
+    /// machine, or `None` if there is none or it is lost. Only the value at startup is used.
+    pub quorum_memory: Option<QuorumMemory>,
     /// `totem.netmtu`: the size of a full frame, including the second header that it gets in recovery.
     pub frame_size: u32,
     /// The kind of transport that carries data frames.
@@ -290,6 +296,22 @@ impl NodeConfig {
     pub fn has_peers(&self) -> bool {
         self.discovery || self.nodes.iter().any(|node| *node != self.node)
     }
+
+    /// Makes sure that the node's next ring follows all rings in its quorum memory, even if the stored ring sequence
+    /// number was lost. The numbers order the quorate rings, so an old ring would otherwise pass for the latest. A
+    /// memory from which the numbers cannot continue is dropped.
+    pub(crate) fn continue_from_quorum_memory(&mut self) {
+        let Some(memory) = &self.quorum_memory else { return };
+        let remembered = memory.last_ring_seq();
+        if !number::may_be_stored(remembered) {
+            self.quorum_memory = None;
+            return;
+        }
+        let is_lost = self.last_ring_seq < remembered || !number::may_be_stored(self.last_ring_seq);
+        if is_lost {
+            self.last_ring_seq = remembered;
+        }
+    }
 }
 
 impl Default for NodeConfig {
@@ -302,6 +324,7 @@ impl Default for NodeConfig {
             discovery: false,
             last_ring_seq: 0,
             inherited: Inherited::default(),
+            quorum_memory: None,
             frame_size: 1500,
             data_path: DataPath::default(),
             honour_safe: true,
@@ -331,6 +354,21 @@ mod tests {
         assert_eq!(ms(three.hold), 685);
         assert_eq!(ms(three.consensus), 4380);
         assert_eq!((three.window_size, three.max_messages, three.adaptive_max), (50, 17, ADAPTIVE_MAX));
+    }
+
+    #[test]
+    fn ring_numbers_continue_from_the_quorum_memory_if_the_stored_number_is_lost() {
+        let start = |last_ring_seq, seq| {
+            let quorate = Some(RememberedRing { seq, members: vec![(NodeId(1), 1)] });
+            let quorum_memory = Some(QuorumMemory { quorate, ..QuorumMemory::default() });
+            let mut config = NodeConfig { last_ring_seq, quorum_memory, ..NodeConfig::default() };
+            config.continue_from_quorum_memory();
+            (config.last_ring_seq, config.quorum_memory.is_some())
+        };
+        assert_eq!(start(300, 40), (300, true));
+        assert_eq!(start(0, 40), (40, true));
+        assert_eq!(start(u64::MAX, 40), (40, true));
+        assert_eq!(start(300, u64::MAX), (300, false));
     }
 
     #[test]

@@ -82,7 +82,8 @@ pub struct Node {
 
 impl Node {
     /// A node that waits for [`Input::Start`].
-    pub fn new(config: NodeConfig) -> Node {
+    pub fn new(mut config: NodeConfig) -> Node {
+        config.continue_from_quorum_memory();
         Node {
             flow: Flow::new(&config),
             multicast: Multicast::new(config.node),

@@ -8,7 +8,7 @@ use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
 
-use crate::config::Inherited;
+use crate::config::{Inherited, QuorumMemory};
 use crate::debug::DebugEvent;
 use crate::health::Report;
 use crate::observation::Observation;
@@ -157,6 +157,9 @@ pub enum Output {
         /// The votes.
         votes: u32,
     },
+    /// Store this memory for the next start of the daemon, in place of the previous one. The record must outlive a
+    /// reboot. Later outputs need not wait for it.
+    StoreQuorumMemory(Box<QuorumMemory>),
     /// Write the flight recorder (the blackbox) to its file; answered by `Input::Dumped`.
     Dump {
         /// Identifies the request in the answer.

@@ -224,6 +224,7 @@ impl Run {
                 | Output::Measure(_)
                 | Output::Recover(_)
                 | Output::StorePromises(_)
+                | Output::StoreQuorumMemory(_)
                 | Output::Sentinel(_)
                 | Output::Session(_)
                 | Output::Observed(_)

@@ -59,3 +59,11 @@ coded_struct! {
         pub device: Option<DeviceOptions>,
     }
 }
+
+impl QuorumOptions {
+    /// Whether quorum depends on the latest quorate ring, so that the node stores its
+    /// [`QuorumMemory`](super::QuorumMemory).
+    pub fn needs_memory(&self) -> bool {
+        self.votequorum && (self.auto_tie_breaker || self.last_man_standing)
+    }
+}

@@ -9,6 +9,7 @@
 //! - The *basis* is the number of votes of which a majority is needed, normally the expected votes.
 //! - The *holder* is the tie-breaker node: under `auto_tie_breaker`, the half of the cluster that has it wins a tie.
 //! - A threshold is *lowered* if `last_man_standing` has reduced the expected votes.
+//! - A ring is *cold* if no member has been quorate since its start, so that it knows of primaries only from disks.
 
 use evensong_proto::ids::NodeId;
 
@@ -49,6 +50,8 @@ pub struct Decision {
     needed: u32,
     pub expected: u32,
     basis: u32,
+    /// The tie-breaker node, if the ring has half of the votes and loses the tie because that node is absent.
+    pub awaited_holder: Option<NodeId>,
 }
 
 /// A change that applies to all members. If it arrives during synchronization, it is deferred until the end.
@@ -132,9 +135,26 @@ impl Ballot {
             self.entries.iter().filter(|entry| entry.quorate).map(|entry| entry.report.device_votes).max();
         let votes = quorate_device_votes.unwrap_or_else(|| self.device_votes());
         self.entries.iter_mut().for_each(|entry| entry.report.device_votes = votes);
+        if self.is_cold() {
+            self.drop_restored_bases();
+        }
         self.decide();
         for command in std::mem::take(&mut self.deferred) {
             self.submit(command);
+        }
+    }
+
+    fn is_cold(&self) -> bool {
+        self.all_claim(claim::FRESH)
+    }
+
+    /// A cold start begins with the configured expected votes, whatever the members had before.
+    fn drop_restored_bases(&mut self) {
+        for entry in &mut self.entries {
+            if entry.report.claims(claim::RESTORED_BASIS) {
+                entry.expected = entry.report.configured;
+                entry.report.basis = entry.report.configured;
+            }
         }
     }
 
@@ -146,8 +166,9 @@ impl Ballot {
                 // The ring may have made further decisions since the message was sent. So take only the sender's votes
                 // and options from it, and keep the fields that decisions update.
                 let old = self.entries[at];
-                let Report { epoch, objections, primary_votes, basis, .. } = old.report;
-                let report = Report { epoch, objections, primary_votes, basis, ..new.report };
+                let Report { epoch, objections, primary_votes, basis, absent_holder, .. } = old.report;
+                let flags = new.report.flags & !claim::FRESH | old.report.flags & claim::FRESH;
+                let report = Report { flags, epoch, objections, primary_votes, basis, absent_holder, ..new.report };
                 let waiting = old.waiting && report.claims(claim::WAIT_FOR_ALL);
                 self.entries[at] = Entry { votes: new.votes, device_flags: new.device_flags, report, waiting, ..old };
             }
@@ -231,6 +252,7 @@ impl Ballot {
                 // This ring is the latest primary now, and all members belong to it. The largest possible epoch
                 // represents it, so that it is later than every primary in the reports.
                 report.epoch = Epoch(u64::MAX);
+                report.flags &= !claim::FRESH;
                 let tie = if report.claims(claim::KEEPS_HOLDER) { Epoch::default() } else { report.epoch };
                 report.objections = Objections { tie, ..Objections::default() };
             }
@@ -396,7 +418,10 @@ impl<'a> Count<'a> {
         // With an odd basis, half is rounded down: a ring with 2 of 5 votes can win a tie.
         let odd_ties = ties && !basis.is_multiple_of(2) && ballot.all_claim(claim::ODD_TIES);
         let may_tie = ties && basis.is_multiple_of(2) || odd_ties && !self.minority;
-        let wins_tie = may_tie && self.has_tie_breaker_node && support == basis / 2;
+        let is_tie = may_tie && support == basis / 2;
+        // A cold ring must also win the tie by its configuration alone, as if its members remembered nothing.
+        let wins_cold_tie = basis.is_multiple_of(2) && ballot.all_claim(claim::HAS_FIRST_LISTED);
+        let wins_tie = is_tie && self.has_tie_breaker_node && (wins_cold_tie || !ballot.is_cold());
 
         // The absent part of the latest primary may be quorate without a majority of the cluster: through a lowered
         // threshold, or by winning a tie with an odd basis. In that case `wait_for_all` applies again.
@@ -406,6 +431,15 @@ impl<'a> Count<'a> {
         let waiting = total < awaited && ballot.entries.iter().all(waits);
 
         let enough = support >= needed || wins_tie || ballot.any_device(flag::DEVICE_VOTES | flag::DEVICE_WINS);
-        Decision { quorate: enough && !waiting, waiting, total, needed, expected, basis }
+        let lacks_only_holder = is_tie && !enough && !waiting;
+        let awaited_holder = if lacks_only_holder { self.absent_holder() } else { None };
+        Decision { quorate: enough && !waiting, waiting, total, needed, expected, basis, awaited_holder }
+    }
+
+    /// The tie-breaker node of the newest primary that objects to a tie, if a member names it.
+    fn absent_holder(&self) -> Option<NodeId> {
+        let objecting = self.ballot.reports().filter(|report| report.objections.tie >= self.latest);
+        let named = objecting.filter(|report| report.absent_holder.is_some());
+        named.max_by_key(|report| report.objections.tie)?.absent_holder
     }
 }

@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn with_corosync_the_tie_is_lost_if_a_remembered_ring_has_an_earlier_listed_node() {
-        let mut state = LocalState::new(&NodeConfig::default());
+        let mut state = LocalState::new(&NodeConfig::default(), None);
         state.settings.tie_breaker = Some(TieBreaker::Nodes(vec![NodeId(5), NodeId(2)]));
         state.view.members = [1, 2, 3].map(NodeId).to_vec();
         (state.nodes.me_mut().expected, state.threshold.needed) = (6, 4);

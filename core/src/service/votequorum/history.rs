@@ -5,11 +5,12 @@
 //! check is an *objection*.
 //!
 //! A synchronization that was interrupted here may have completed on other members, so its ring counts as a possible
-//! primary until this node is quorate again.
+//! primary until this node is quorate again. The history survives a restart (see `memory`).
 
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::settings::TieBreaker;
+use crate::config::{QuorumMemory, RememberedRing};
 
 /// How many interrupted rings are remembered. If an older one is dropped, it is assumed to raise every objection.
 const INTERRUPTED_MAX: usize = 32;
@@ -19,12 +20,21 @@ const INTERRUPTED_MAX: usize = 32;
 pub struct Epoch(pub u64);
 
 impl Epoch {
-    /// The node has not been quorate since it started.
+    /// The node remembers no primary.
     pub const START: Epoch = Epoch(1);
 
     /// The epoch of a ring: its sequence number plus 2, so that it follows the default and `START`.
     pub fn of(ring: RingId) -> Epoch {
-        Epoch(ring.seq.saturating_add(2))
+        Epoch::of_seq(ring.seq)
+    }
+
+    fn of_seq(seq: u64) -> Epoch {
+        Epoch(seq.saturating_add(2))
+    }
+
+    /// The sequence number of the ring; `None` for the default and for `START`.
+    fn seq(self) -> Option<u64> {
+        self.0.checked_sub(2)
     }
 }
 
@@ -50,6 +60,14 @@ pub struct Primary {
 }
 
 impl Primary {
+    fn from_memory(ring: &RememberedRing) -> Primary {
+        Primary { epoch: Epoch::of_seq(ring.seq), members: ring.members.clone() }
+    }
+
+    fn to_memory(&self) -> Option<RememberedRing> {
+        Some(RememberedRing { seq: self.epoch.seq()?, members: self.members.clone() })
+    }
+
     /// The votes of its members.
     pub fn votes(&self) -> u32 {
         self.members.iter().fold(0, |sum, (_, votes)| sum.saturating_add(*votes))
@@ -98,6 +116,31 @@ impl History {
         History { primary, interrupted: Vec::new(), dropped: Epoch::default() }
     }
 
+    /// The history that an earlier daemon has stored.
+    pub fn from_memory(memory: &QuorumMemory) -> History {
+        let mut history = History::default();
+        if let Some(ring) = &memory.quorate {
+            history.primary = Primary::from_memory(ring);
+        }
+        if let Some(seq) = memory.dropped {
+            history.dropped = Epoch::of_seq(seq);
+        }
+        for ring in &memory.interrupted {
+            history.interrupt(Primary::from_memory(ring));
+        }
+        history
+    }
+
+    /// The form in which the history is stored, together with the expected votes if they are lowered.
+    pub fn to_memory(&self, lowered_votes: Option<u32>) -> QuorumMemory {
+        QuorumMemory {
+            quorate: self.primary.to_memory(),
+            interrupted: self.interrupted.iter().filter_map(Primary::to_memory).collect(),
+            dropped: self.dropped.seq(),
+            lowered_votes,
+        }
+    }
+
     /// The latest ring in which this node was quorate. Until there is one, it has the epoch `START` and no members.
     pub fn primary(&self) -> &Primary {
         &self.primary
@@ -125,6 +168,12 @@ impl History {
     /// Whether `ring` has a majority of at least one candidate, and so may be the successor of the latest primary.
     pub fn may_be_successor(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> bool {
         self.candidates().any(|primary| primary.is_majority(primary.holder(tie_breaker), |node| ring.contains(&node)))
+    }
+
+    /// The tie-breaker node of the newest candidate whose tie-breaker node is not in `ring`.
+    pub fn absent_holder(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> Option<NodeId> {
+        let holders = self.candidates().filter_map(|primary| primary.holder(tie_breaker));
+        holders.filter(|node| !ring.contains(node)).last()
     }
 
     /// The objections to a ring with these members.

@@ -8,6 +8,7 @@
 //! | type | owns |
 //! |---|---|
 //! | `LocalState` | state that outlives a ring: settings, vote table (`Nodes`), threshold, verdict and `History` |
+//! | `Stored` | the form in which the `History` outlives the daemon |
 //! | `Ballot` | the verdict of a ring whose members all send a [`report`] |
 //! | `Counter` | the verdict of any other ring, which each node counts by itself as corosync does |
 //! | `Device` | registration, vote and timeouts of the local quorum device |
@@ -20,6 +21,7 @@ mod device;
 mod explain;
 mod extra;
 pub mod history;
+mod memory;
 mod nodes;
 pub mod report;
 mod requests;
@@ -38,6 +40,7 @@ use evensong_proto::{Status, TotemConfchg, Value};
 
 use self::ballot::Ballot;
 use self::counter::Counter;
+use self::memory::Stored;
 use self::nodes::{flag, Presence, DEVICE_ID};
 use self::report::claim;
 pub use self::requests::info as info_flag;
@@ -78,6 +81,7 @@ pub struct Votequorum {
     state: LocalState,
     ballot: Ballot,
     counter: Counter,
+    stored: Stored,
     /// Whether this node has sent its report in the current synchronization. If so, other members may complete the
     /// synchronization even if it is interrupted here.
     reported: bool,
@@ -90,9 +94,11 @@ pub struct Votequorum {
 impl Votequorum {
     /// The service before the node starts.
     pub fn new(config: &NodeConfig) -> Votequorum {
+        let stored = Stored::at_start(config);
         Votequorum {
             enabled: config.quorum.votequorum,
-            state: LocalState::new(config),
+            state: LocalState::new(config, stored.memory()),
+            stored,
             ballot: Ballot::default(),
             counter: Counter::default(),
             reported: false,
@@ -226,15 +232,19 @@ impl Votequorum {
         policy.deliver(state, origin, message, context);
     }
 
-    /// The ring's synchronization was interrupted on this node. Returns whether other members may have completed it and
-    /// become quorate, which would make the ring a *primary* (see `history`). This matters only with a tie-breaker or
-    /// `last_man_standing`, so without them the result is false.
-    fn may_be_primary(&mut self) -> bool {
+    /// If the ring's synchronization were interrupted on this node now, whether other members could still complete it
+    /// and become quorate, which would make the ring a *primary* (see `history`). This matters only with a tie-breaker
+    /// or `last_man_standing`, so without them the result is false.
+    fn may_be_primary(&self) -> bool {
+        if !self.reported {
+            return false;
+        }
         if self.state.settings.tie_breaker.is_none() && !self.state.settings.last_man_standing {
             return false;
         }
-        self.ballot.close();
-        self.ballot.decision().map_or_else(|| self.state.could_be_quorate(), |decision| decision.quorate)
+        let mut ballot = self.ballot.clone();
+        ballot.close();
+        ballot.decision().map_or_else(|| self.state.could_be_quorate(), |decision| decision.quorate)
     }
 }
 
@@ -299,6 +309,7 @@ impl ControlService for Votequorum {
 
     fn on_links(&mut self, context: &mut Context<'_>) {
         self.state.on_links(context);
+        self.store_memory(context);
     }
 
     fn connect(&mut self, client: ClientId, _: &mut Context<'_>) {
@@ -338,9 +349,10 @@ impl ControlService for Votequorum {
         if !self.enabled || change.transitional {
             return;
         }
-        if std::mem::take(&mut self.reported) && self.may_be_primary() {
+        if self.may_be_primary() {
             self.state.history.interrupt(self.state.as_primary());
         }
+        self.reported = false;
         self.ballot = Ballot::new(&change.members);
         self.counter.start_ring(&self.state);
         let shrank = self.state.start_ring(change.ring, &change.members, context);
@@ -361,6 +373,7 @@ impl ControlService for Votequorum {
             send(context, Message::Device { registered: true, name: state.device.name().to_vec() });
         }
         state.subscribers.notify_nodelist(context, |cookie| state.nodelist_event(cookie));
+        self.store_memory(context);
     }
 
     fn is_sync_complete(&self) -> bool {
@@ -374,6 +387,7 @@ impl ControlService for Votequorum {
         let (policy, state) = self.policy();
         policy.conclude(state, context);
         state.announce(context);
+        self.store_memory(context);
     }
 
     fn deliver(
@@ -389,6 +403,7 @@ impl ControlService for Votequorum {
             }
             if self.enabled {
                 self.route(origin, &message, context);
+                self.store_memory(context);
             }
         }
         Ok(())
@@ -420,7 +435,9 @@ impl ControlService for Votequorum {
         let (policy, state) = self.policy();
         if expired && state.quorate {
             policy.expire_lms_window(state, context);
+            self.store_memory(context);
         }
+        let state = &mut self.state;
         if state.device.tick(context.now) {
             let name = state.device.name().escape_ascii();
             let text = format!("lost contact with quorum device {name}; its votes no longer count");

@@ -3,13 +3,20 @@
 //! objections.
 //!
 //! corosync and evensong 0.1.0 ignore the trailer. It consists of the tag `0x4556_5131` (u32) and the fields of
-//! [`Report`] in order. Bytes after them are ignored, and so is a trailer with another tag.
+//! [`Report`] in order. The last field takes eight bytes, the node id (u32) and four zeros, and is left out if it is
+//! `None`. Bytes after the fields are ignored, and so is a trailer with another tag.
+//!
+//! Releases up to 0.7.0 ignore the last field and the claims from [`claim::FRESH`] on. To reach the same verdicts as
+//! they do, a ballot heeds those claims only if all members claim `FRESH`.
 
 use evensong_proto::cursor::{DecodeError, Reader, Writer};
+use evensong_proto::ids::NodeId;
 
 use super::history::{Epoch, Objections};
 
 const TAG: u32 = 0x4556_5131;
+/// The encoded size of [`Report::absent_holder`].
+const HOLDER_SIZE: usize = 8;
 
 /// Bits of [`Report::flags`].
 pub mod claim {
@@ -29,6 +36,12 @@ pub mod claim {
     pub const LOWERED: u32 = 64;
     /// `last_man_standing_window` has just expired.
     pub const WINDOW_EXPIRED: u32 = 128;
+    /// The sender has not been quorate since its start.
+    pub const FRESH: u32 = 256;
+    /// The ring has the first node of the list in `auto_tie_breaker_node`.
+    pub const HAS_FIRST_LISTED: u32 = 512;
+    /// The sender's basis and expected votes are the lowered ones that it had before its restart.
+    pub const RESTORED_BASIS: u32 = 1024;
 }
 
 /// The trailer.
@@ -55,11 +68,22 @@ pub struct Report {
     pub tracked: u32,
     /// The votes of the quorum device, cast or not.
     pub device_votes: u32,
+    /// The tie-breaker node whose absence causes the sender's objection to a tie. It only informs the operator.
+    pub absent_holder: Option<NodeId>,
 }
 
 impl Report {
-    /// Encoded size in bytes.
+    /// Encoded size in bytes, without `absent_holder`.
     pub const SIZE: usize = 72;
+
+    /// Encoded size in bytes.
+    pub fn size(&self) -> usize {
+        if self.absent_holder.is_some() {
+            Report::SIZE + HOLDER_SIZE
+        } else {
+            Report::SIZE
+        }
+    }
 
     /// Whether a bit of [`claim`] is set.
     pub fn claims(&self, bit: u32) -> bool {
@@ -75,6 +99,10 @@ impl Report {
         }
         for value in [self.primary_votes, self.basis, self.configured, self.floor, self.tracked, self.device_votes] {
             writer.u32(value);
+        }
+        if let Some(holder) = self.absent_holder {
+            writer.u32(holder.0);
+            writer.u32(0);
         }
     }
 
@@ -97,6 +125,20 @@ impl Report {
             floor: reader.u32("floor")?,
             tracked: reader.u32("tracked votes")?,
             device_votes: reader.u32("device votes")?,
+            absent_holder: decode_holder(reader)?,
         }))
     }
+}
+
+fn decode_holder(reader: &mut Reader<'_>) -> Result<Option<NodeId>, DecodeError> {
+    if reader.left() < HOLDER_SIZE {
+        return Ok(None);
+    }
+    let holder = reader.u32("absent tie-breaker node")?;
+    reader.skip(4, "padding")?;
+    // No node has the id 0, so a later release can append fields without naming a node.
+    if holder == 0 {
+        return Ok(None);
+    }
+    Ok(Some(NodeId(holder)))
 }

@@ -150,6 +150,14 @@ impl TieBreaker {
         }
     }
 
+    /// The first node of the list; `None` if the configuration names no node.
+    pub fn first_listed(&self) -> Option<NodeId> {
+        match self {
+            TieBreaker::Lowest | TieBreaker::Highest => None,
+            TieBreaker::Nodes(list) => list.first().copied(),
+        }
+    }
+
     /// The value for `runtime.votequorum.atb_type`, where 0 means no tie-breaker.
     pub fn number(&self) -> u32 {
         match self {

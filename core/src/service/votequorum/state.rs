@@ -18,7 +18,7 @@ use super::subscribers::Subscribers;
 use super::wire::Message;
 use super::{send, set_key};
 use crate::config::quorum::QuorumOptions;
-use crate::config::NodeConfig;
+use crate::config::{NodeConfig, QuorumMemory};
 use crate::output::{LogLevel, Output};
 use crate::service::context::{Context, Verdict};
 
@@ -66,6 +66,19 @@ pub enum Suspension {
     Ending,
 }
 
+/// Whether the node's history is its own experience, or only what an earlier daemon has stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Standing {
+    /// The node has not been quorate since its start.
+    Fresh {
+        /// The basis to which `last_man_standing` had lowered the earlier daemon's. It goes only into reports, so a
+        /// node that counts the votes by itself starts from the configured value, as corosync does.
+        restored_basis: Option<u32>,
+    },
+    /// The node has been quorate since its start.
+    Proven,
+}
+
 #[derive(Clone, Debug)]
 pub struct LocalState {
     pub options: QuorumOptions,
@@ -80,6 +93,7 @@ pub struct LocalState {
     pub extra: ExtraInfo,
     pub threshold: Threshold,
     pub history: History,
+    pub standing: Standing,
     pub quorate: bool,
     /// Whether `wait_for_all` withholds quorum.
     pub waiting: bool,
@@ -94,7 +108,7 @@ pub struct LocalState {
 }
 
 impl LocalState {
-    pub fn new(config: &NodeConfig) -> LocalState {
+    pub fn new(config: &NodeConfig, memory: Option<&QuorumMemory>) -> LocalState {
         LocalState {
             options: config.quorum.clone(),
             settings: Settings::default(),
@@ -106,7 +120,8 @@ impl LocalState {
             subscribers: Subscribers::default(),
             extra: ExtraInfo::default(),
             threshold: Threshold { tracked: config.quorum.tracked_votes, ..Threshold::default() },
-            history: History::default(),
+            history: memory.map(History::from_memory).unwrap_or_default(),
+            standing: Standing::Fresh { restored_basis: memory.and_then(|memory| memory.lowered_votes) },
             quorate: false,
             waiting: false,
             id_range: None,
@@ -254,7 +269,7 @@ impl LocalState {
     }
 
     /// The tie-breaker node of each ring that is or may be the latest primary. Returns `None` if no tie-breaker is
-    /// configured. Otherwise the list is empty if this node has not been quorate yet.
+    /// configured. Otherwise the list is empty if this node remembers no primary.
     pub fn tie_holders(&self) -> Option<Vec<NodeId>> {
         let tie_breaker = Some(self.settings.tie_breaker.as_ref()?);
         let forming = self.view.synchronizing.then(|| self.as_primary());
@@ -289,6 +304,9 @@ impl LocalState {
     pub fn apply_command(&mut self, message: &Message, context: &mut Context<'_>) -> bool {
         match *message {
             Message::Expect { votes, .. } => {
+                if let Standing::Fresh { restored_basis } = &mut self.standing {
+                    *restored_basis = None;
+                }
                 self.nodes.expect(votes);
                 self.notify_expected(context);
                 self.set_floor(votes, context);
@@ -363,6 +381,7 @@ impl LocalState {
         }
         if quorate {
             self.history = History::starting_at(self.as_primary());
+            self.standing = Standing::Proven;
         }
         if self.settings.wait_for_all {
             self.set_waiting(!quorate, context);
@@ -399,7 +418,27 @@ impl LocalState {
     }
 
     fn basis(&self) -> u32 {
-        self.nodes.me().expected.max(self.threshold.held_basis)
+        let own = self.nodes.me().expected.max(self.threshold.held_basis);
+        self.restored_basis().unwrap_or(own)
+    }
+
+    /// The lowered basis of the earlier daemon, if it is still a lowered one under the present configuration.
+    fn restored_basis(&self) -> Option<u32> {
+        let Standing::Fresh { restored_basis: Some(basis) } = self.standing else { return None };
+        if self.settings.last_man_standing && basis < self.settings.expected {
+            Some(basis)
+        } else {
+            None
+        }
+    }
+
+    /// The basis, if `last_man_standing` has lowered it.
+    pub fn lowered_basis(&self) -> Option<u32> {
+        if self.is_lowered() {
+            Some(self.basis())
+        } else {
+            None
+        }
     }
 
     /// Whether `last_man_standing` has reduced the basis below the configured expected votes.
@@ -415,6 +454,7 @@ impl LocalState {
         // total from the nodelist. If there is no nodelist, the check is made here instead: this node then allows a tie
         // with an odd total only with `wait_for_all` or a lowered threshold.
         let odd_ties = settings.wait_for_all || self.is_lowered() || !self.options.nodes.is_empty();
+        let first_listed = tie_breaker.and_then(TieBreaker::first_listed);
         let flags = [
             (self.two_node(), claim::TWO_NODE),
             (self.outgrown, claim::OUTGROWN),
@@ -423,6 +463,9 @@ impl LocalState {
             (odd_ties, claim::ODD_TIES),
             (holder.is_some_and(|node| self.view.members.contains(&node)), claim::KEEPS_HOLDER),
             (self.is_lowered(), claim::LOWERED),
+            (self.standing != Standing::Proven, claim::FRESH),
+            (first_listed.is_some_and(|node| self.view.members.contains(&node)), claim::HAS_FIRST_LISTED),
+            (self.restored_basis().is_some(), claim::RESTORED_BASIS),
         ];
         Report {
             flags: flags.into_iter().filter(|(set, _)| *set).fold(claims, |flags, (_, bit)| flags | bit),
@@ -435,6 +478,7 @@ impl LocalState {
             floor: if settings.allow_downscale { self.threshold.floor } else { 0 },
             tracked: if settings.tracking { self.threshold.tracked } else { 0 },
             device_votes: self.nodes.device_votes,
+            absent_holder: self.history.absent_holder(&self.view.members, tie_breaker),
         }
     }
 
@@ -443,9 +487,10 @@ impl LocalState {
         let report = Some(self.report(claims));
         let quorate = if self.quorate { flag::QUORATE } else { 0 };
         let waiting = if self.settings.wait_for_all && self.waiting { flag::WAITING } else { 0 };
+        let expected = self.restored_basis().unwrap_or(self.nodes.me().expected);
         let me = self.nodes.me_mut();
         me.flags = me.flags & (flag::FIRST | flag::LEAVING) | quorate | waiting | self.device.flags();
-        let (node, votes, expected, flags) = (me.node, me.votes, me.expected, me.flags);
+        let (node, votes, flags) = (me.node, me.votes, me.flags);
         send(context, Message::NodeInfo { node, votes, expected, flags, report });
     }
 

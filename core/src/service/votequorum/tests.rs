@@ -3,6 +3,7 @@
 
 mod agreement;
 mod partitions;
+mod restarts;
 mod scenarios;
 mod search;
 
@@ -16,6 +17,7 @@ use evensong_proto::{Reply, ReplyBody};
 use super::settings::Settings;
 use super::*;
 use crate::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
+use crate::config::QuorumMemory;
 use crate::service::context::{Maps, Verdict};
 use crate::time::Span;
 
@@ -30,6 +32,8 @@ struct TestNode {
     outputs: VecDeque<Output>,
     verdicts: Vec<Verdict>,
     sends: Vec<Outgoing>,
+    /// The quorum memory that it has stored.
+    disk: Option<QuorumMemory>,
 }
 
 impl TestNode {
@@ -50,7 +54,17 @@ impl TestNode {
         for change in context.maps.config.take_changes() {
             self.service.on_change(&change, &mut context);
         }
+        store(&self.outputs, &mut self.disk);
         result
+    }
+}
+
+/// Writes the last quorum memory among these outputs to `disk`.
+fn store(outputs: &VecDeque<Output>, disk: &mut Option<QuorumMemory>) {
+    for output in outputs {
+        if let Output::StoreQuorumMemory(memory) = output {
+            *disk = Some((**memory).clone());
+        }
     }
 }
 
@@ -80,14 +94,19 @@ impl Cluster {
         cluster
     }
 
-    /// Starts or restarts a node. Only its tracked expected votes survive a restart.
+    /// Starts or restarts a node. Its tracked expected votes and its quorum memory survive a restart.
     fn start(&mut self, node: u32, options: &QuorumOptions) {
+        let memory = self.nodes.get(&node).and_then(|old| old.disk.clone());
+        self.start_with(node, options, memory);
+    }
+
+    fn start_with(&mut self, node: u32, options: &QuorumOptions, disk: Option<QuorumMemory>) {
         let tracked = self.nodes.get(&node).map_or(options.tracked_votes, |old| old.service.state.threshold.tracked);
         let quorum = QuorumOptions { tracked_votes: tracked, ..options.clone() };
-        let config = NodeConfig { node: NodeId(node), quorum, ..NodeConfig::default() };
+        let config = NodeConfig { node: NodeId(node), quorum, quorum_memory: disk.clone(), ..NodeConfig::default() };
         let service = Votequorum::new(&config);
         let (maps, outputs) = (Maps::default(), VecDeque::new());
-        let mut one = TestNode { service, config, maps, outputs, verdicts: Vec::new(), sends: Vec::new() };
+        let mut one = TestNode { service, config, maps, outputs, verdicts: Vec::new(), sends: Vec::new(), disk };
         one.with(self.now, |service, context| {
             service.start(context);
             service.connect(CLIENT, context);

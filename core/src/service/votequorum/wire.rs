@@ -109,7 +109,7 @@ impl Message {
         };
         match self {
             Message::NodeInfo { node, votes, expected, flags, report } => {
-                begin(out, SERVICE, 0, SHORT + report.map_or(0, |_| Report::SIZE));
+                begin(out, SERVICE, 0, SHORT + report.map_or(0, |report| report.size()));
                 let mut writer = Writer::new(out, Order::NATIVE);
                 [node.0, *votes, *expected, *flags].into_iter().for_each(|value| writer.u32(value));
                 if let Some(report) = report {

@@ -7,9 +7,9 @@ use super::*;
 ///
 /// - `12+` forms a ring that must be quorate on all members, and `12-` one that must not be.
 /// - `12?` forms a ring whose synchronization is interrupted, and `1!` completes it on node 1 only.
-/// - `r12` restarts nodes.
+/// - `r12` restarts nodes, and `f12` restarts them without their quorum memory.
 /// - `w` lets `last_man_standing_window` expire.
-fn play(nodes: u32, options: &QuorumOptions, steps: &str) -> Cluster {
+pub fn play(nodes: u32, options: &QuorumOptions, steps: &str) -> Cluster {
     let mut cluster = Cluster::new(options);
     (1..=nodes).for_each(|node| cluster.start(node, options));
     cluster.ring(&(1..=nodes).collect::<Vec<_>>());
@@ -18,6 +18,7 @@ fn play(nodes: u32, options: &QuorumOptions, steps: &str) -> Cluster {
         match step.trim_matches(char::is_numeric) {
             "w" => cluster.pass(10_000),
             "r" => members.iter().for_each(|node| cluster.start(*node, options)),
+            "f" => members.iter().for_each(|node| cluster.start_with(*node, options, None)),
             "!" => cluster.finish(&members),
             "?" => cluster.begin(&members),
             verdict => {
@@ -32,11 +33,11 @@ fn play(nodes: u32, options: &QuorumOptions, steps: &str) -> Cluster {
 }
 
 /// Options with `rule` as `auto_tie_breaker_node`. If `nodes` is 0, there is no nodelist.
-fn tie_breaker(nodes: u32, rule: &str) -> QuorumOptions {
+pub fn tie_breaker(nodes: u32, rule: &str) -> QuorumOptions {
     QuorumOptions { auto_tie_breaker: true, auto_tie_breaker_node: Some(rule.to_owned()), ..listed(1..=nodes) }
 }
 
-fn last_man(nodes: u32, wait: bool) -> QuorumOptions {
+pub fn last_man(nodes: u32, wait: bool) -> QuorumOptions {
     QuorumOptions { last_man_standing: true, wait_for_all: Some(wait), ..listed(1..=nodes) }
 }
 
@@ -199,6 +200,7 @@ fn a_report_decodes_in_both_byte_orders_and_is_ignored_if_truncated_or_wrongly_t
         floor: 10,
         tracked: 11,
         device_votes: 12,
+        absent_holder: None,
     };
     for order in [Order::Little, Order::Big] {
         let decode = |bytes: &[u8]| Report::decode(&mut Reader::new(bytes, order)).expect("no error");
@@ -208,5 +210,11 @@ fn a_report_decodes_in_both_byte_orders_and_is_ignored_if_truncated_or_wrongly_t
         assert!((0..Report::SIZE).all(|len| decode(&bytes[..len]).is_none()));
         bytes.push(0);
         assert_eq!((decode(&bytes), decode(&bytes[1..])), (Some(report), None));
+
+        let naming = Report { absent_holder: Some(NodeId(13)), ..report };
+        let mut bytes = Vec::new();
+        naming.encode(&mut Writer::new(&mut bytes, order));
+        assert_eq!((bytes.len(), decode(&bytes)), (naming.size(), Some(naming)));
+        assert_eq!(decode(&bytes[..Report::SIZE]), Some(report), "the fields of release 0.7.0 must come first");
     }
 }

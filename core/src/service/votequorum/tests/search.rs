@@ -39,7 +39,16 @@ fn project(state: State, set: Set) -> State {
     std::array::from_fn(|at| if set >> at & 1 == 1 { state[at] } else { u32::MAX })
 }
 
+/// What the search checks in each state.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Checks {
+    Rings,
+    /// Also `Search::check_restarts`, which takes several times as long.
+    WithRestarts,
+}
+
 struct Search<'a> {
+    checks: Checks,
     setup: &'a Setup,
     runner: Runner<'a>,
     /// The distinct node states found so far.
@@ -56,9 +65,9 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    fn new(setup: &'a Setup) -> Search<'a> {
+    fn new(setup: &'a Setup, checks: Checks) -> Search<'a> {
         let (hosts, numbers, steps, sides, parents, exceptions) = Default::default();
-        Search { setup, runner: Runner::new(setup), hosts, numbers, steps, sides, parents, exceptions }
+        Search { checks, setup, runner: Runner::new(setup), hosts, numbers, steps, sides, parents, exceptions }
     }
 
     fn intern(&mut self, hosts: Vec<Host>) -> State {
@@ -162,6 +171,35 @@ impl<'a> Search<'a> {
                 self.exceptions.insert(exception);
             }
         }
+        if self.checks == Checks::WithRestarts && self.setup.files[0].needs_memory() {
+            self.check_restarts(state)?;
+        }
+        Ok(())
+    }
+
+    /// Checks that the stored memory denies quorum only where the memory of a running node does. If a ring is not
+    /// quorate after some of its members have restarted, it is also not quorate if those members have only been alone
+    /// instead, or if they have lost their memory.
+    fn check_restarts(&mut self, state: State) -> Result<(), String> {
+        for ring in 1..=self.setup.all() {
+            for restarted in (1..=ring).filter(|part| part & !ring == 0) {
+                let mut is_quorate_after = |action| {
+                    let mut next = state;
+                    for at in indexes(restarted) {
+                        next = self.successor(next, (action, 1 << at))?;
+                    }
+                    next = self.successor(next, (Action::Form, ring))?;
+                    Ok::<bool, String>(Side::of(self.members(next, ring)).is_some())
+                };
+                if is_quorate_after(Action::Restart)? {
+                    continue;
+                }
+                if is_quorate_after(Action::Form)? && is_quorate_after(Action::LoseMemory)? {
+                    let description = format!("the memory of {} holds back {}", name(restarted), name(ring));
+                    return Err(self.failure(state, &description));
+                }
+            }
+        }
         Ok(())
     }
 
@@ -199,13 +237,13 @@ impl<'a> Search<'a> {
 /// all kinds of step, and the depth without the steps that interrupt synchronization.
 ///
 /// Returns the exceptions that led to two quorate rings.
-fn search(bounds: &[[usize; 3]], filter: &str) -> BTreeSet<Exception> {
+fn search(bounds: &[[usize; 3]], filter: &str, checks: Checks) -> BTreeSet<Exception> {
     let (mut failures, mut exceptions) = (0, BTreeSet::new());
     for &[nodes, depth, plain_depth] in bounds {
         assert!((2..=NODES_MAX).contains(&nodes), "the search takes 2 to {NODES_MAX} nodes, not {nodes}");
         let (mut setups, mut states) = (0, 0);
         for setup in setups::all(nodes).iter().filter(|setup| setup.name.contains(filter)) {
-            let mut search = Search::new(setup);
+            let mut search = Search::new(setup, checks);
             if let Err(trace) = search.explore(plain_depth, false).and_then(|()| search.explore(depth, true)) {
                 println!("{trace}");
                 failures += 1;
@@ -225,7 +263,7 @@ fn search(bounds: &[[usize; 3]], filter: &str) -> BTreeSet<Exception> {
 /// could pass without having checked that claim, so this test also checks that the search reaches some exceptions.
 #[test]
 fn small_clusters_keep_both_invariants() {
-    let reached = search(&[[2, 2, 2], [3, 1, 1]], "");
+    let reached = search(&[[2, 2, 2], [3, 1, 1]], "", Checks::WithRestarts);
     // This shows that the search can detect two quorate rings.
     for exception in [Exception::TwoNode, Exception::Operator, Exception::UncountedNodes] {
         assert!(reached.contains(&exception), "the search did not reach the exception {exception:?}");
@@ -234,7 +272,15 @@ fn small_clusters_keep_both_invariants() {
 
 #[test]
 fn larger_clusters_keep_both_invariants() {
-    search(&[[4, 0, 1], [5, 0, 0], [6, 0, 0]], "");
+    search(&[[4, 0, 1], [5, 0, 0], [6, 0, 0]], "", Checks::Rings);
+}
+
+/// A second quorate ring takes a move of the tie-breaker and a restart, and then a ring of the restarted node with one
+/// that has missed the move. The exception applies only after a restart that has lost the memory or its last change.
+#[test]
+fn a_moved_tie_breaker_is_forgotten_only_with_the_stored_memory() {
+    let reached = search(&[[4, 0, 2]], "highest", Checks::Rings);
+    assert_eq!(reached, BTreeSet::from([Exception::ForgottenPrimary]));
 }
 
 #[test]
@@ -246,5 +292,5 @@ fn deep_search() {
         numbers.try_into().expect(USAGE)
     };
     let bounds: Vec<[usize; 3]> = std::env::var("QUORUM_DEPTHS").expect(USAGE).split(' ').map(parse).collect();
-    search(&bounds, &std::env::var("QUORUM_SETUP").unwrap_or_default());
+    search(&bounds, &std::env::var("QUORUM_SETUP").unwrap_or_default(), Checks::WithRestarts);
 }

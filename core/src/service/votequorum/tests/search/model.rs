@@ -8,7 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use super::super::*;
 use super::setups::Setup;
 use super::Set;
-use crate::service::votequorum::history::Epoch;
+use crate::service::votequorum::history::{Epoch, History};
 
 const DEVICE: &[u8] = b"Q";
 /// A time after every timeout has expired. All other inputs happen at time 0.
@@ -29,7 +29,12 @@ pub enum Action {
     AbortAtBarrier,
     /// All members send their reports, but only the nodes in the set receive them and complete synchronization.
     CompleteOn(Set),
+    /// A restart with the stored quorum memory.
     Restart,
+    /// A restart before the node's last change of its quorum memory has reached the disk.
+    PowerCut,
+    /// A restart without the quorum memory.
+    LoseMemory,
     /// A node reloads one of the setup's configuration files. The fields are the indexes of the node and the file.
     Reload(u8, u8),
     /// `last_man_standing_window` or the device timeout expires on one node.
@@ -52,8 +57,8 @@ pub enum Exception {
     MasterWins,
     LastManWithoutWait,
     WindowDuringSplit,
-    /// A restart has erased the latest primary. This includes the case in which the half with the first id of a
-    /// tie-breaker list restarts and wins the tie.
+    /// A node has restarted with a quorum memory that is lost, or that lacks the latest primary. This includes the case
+    /// in which the half with the first id of a tie-breaker list does so and wins the tie.
     ForgottenPrimary,
     /// Running nodes are missing from the expected votes of others.
     UncountedNodes,
@@ -88,7 +93,11 @@ pub struct Host {
     queue: Vec<Outgoing>,
     /// The quorum state that was last reported to clients.
     announced: bool,
-    /// The latest primary that a restart erased, if an option depends on it.
+    /// The quorum memory that the node has stored.
+    disk: Option<QuorumMemory>,
+    /// The quorum memory before the last step that changed it. A power cut leaves this one.
+    synced: Option<QuorumMemory>,
+    /// The latest primary that was lost with the quorum memory, if an option depends on it.
     forgotten: Epoch,
     /// The exception that applies to this node. It spreads to the nodes that share a ring with it.
     exception: Option<Exception>,
@@ -113,7 +122,7 @@ impl Host {
 
     pub fn fingerprint(&self) -> u64 {
         // The patterns have no `..`, so that a new field causes a compile error until it is handled here.
-        let Votequorum { enabled: _, state, ballot, counter, reported, lms_window_end, ended_withholding: _ } =
+        let Votequorum { enabled: _, state, ballot, counter, stored, reported, lms_window_end, ended_withholding: _ } =
             &self.service;
         let LocalState {
             options: _,
@@ -128,6 +137,7 @@ impl Host {
             device,
             threshold,
             history,
+            standing,
             quorate,
             waiting,
             id_range,
@@ -137,6 +147,7 @@ impl Host {
         (settings, view, device, threshold, history, quorate, waiting, id_range, outgrown).hash(&mut hasher);
         (ballot, view.synchronizing.then(|| counter.inherited()), reported, lms_window_end).hash(&mut hasher);
         (nodes.me(), nodes.device_votes, self.file, self.announced, self.forgotten, self.exception).hash(&mut hasher);
+        (stored, standing, &self.disk, &self.synced).hash(&mut hasher);
         for node in 1..=super::NODES_MAX as u32 {
             // For an absent node, no field except its votes affects later steps.
             let known = nodes.get(NodeId(node));
@@ -177,6 +188,7 @@ impl<'a> Runner<'a> {
             adjusted: &mut None,
         };
         work(&mut host.service, &mut context);
+        store(&self.outputs, &mut host.disk);
         self.outputs.clear();
         host.announced = verdicts.last().map_or(host.announced, |verdict| verdict.quorate);
     }
@@ -199,33 +211,46 @@ impl<'a> Runner<'a> {
     pub fn first_start(&mut self, at: usize) -> Host {
         let service = Votequorum::new(&NodeConfig { node: NodeId(at as u32 + 1), ..NodeConfig::default() });
         let exception = self.setup.exception();
-        let mut hosts =
-            [Host { service, file: 0, queue: Vec::new(), announced: false, forgotten: Epoch(0), exception }];
+        let mut hosts = [Host {
+            service,
+            file: 0,
+            queue: Vec::new(),
+            announced: false,
+            disk: None,
+            synced: None,
+            forgotten: Epoch(0),
+            exception,
+        }];
         self.run(Action::Restart, &mut hosts);
         let [host] = hosts;
         host
     }
 
-    fn restart(&mut self, host: &mut Host) {
-        let old = &host.service;
+    /// Leaves only `left` of the node's quorum memory, and notes what the node forgets by that.
+    fn damage(&mut self, host: &mut Host, left: Option<QuorumMemory>) {
+        let whole = std::mem::replace(&mut host.disk, left).unwrap_or_default();
         // With one listed tie-breaker node and an even total, the winner of a tie does not depend on any primary.
         let is_fixed = self.setup.has("single") && self.setup.nodes.is_multiple_of(2);
-        if old.state.settings.last_man_standing || old.state.settings.tie_breaker.is_some() && !is_fixed {
-            let known = old
-                .state
-                .history
-                .candidates()
-                .map(|primary| primary.epoch)
-                .chain(old.reported.then(|| Epoch::of(old.state.view.ring)));
-            host.forgotten = known.fold(host.forgotten, Epoch::max);
+        if is_fixed || host.disk.as_ref() == Some(&whole) {
+            return;
         }
+        let known = History::from_memory(&whole).candidates().map(|primary| primary.epoch).max().unwrap_or_default();
+        // A threshold is lowered after its ring has formed, so that is later news than the ring itself.
+        let lost = if whole.lowered_votes.is_some() { Epoch(known.0 + 1) } else { known };
+        host.forgotten = host.forgotten.max(lost);
+    }
+
+    fn restart(&mut self, host: &mut Host) {
+        let old = &host.service;
         let quorum = QuorumOptions {
             tracked_votes: old.state.threshold.tracked,
             ..self.setup.files[usize::from(host.file)].clone()
         };
         let ring = old.state.view.ring;
-        host.service =
-            Votequorum::new(&NodeConfig { node: old.state.nodes.me().node, quorum, ..NodeConfig::default() });
+        let node = old.state.nodes.me().node;
+        let quorum_memory = host.disk.clone();
+        host.synced.clone_from(&host.disk);
+        host.service = Votequorum::new(&NodeConfig { node, quorum, quorum_memory, ..NodeConfig::default() });
         (host.service.state.view.ring, host.announced, host.queue) = (ring, false, Vec::new());
         self.call(host, |service, context| {
             service.start(context);
@@ -279,7 +304,7 @@ impl<'a> Runner<'a> {
             _ => (Set::MAX, Set::MAX),
         };
         let latest = hosts.iter().map(|host| host.service.state.history.primary().epoch).max();
-        // If all members have just started, a forgotten primary matters only for a tie-breaker list without
+        // If no member remembers a primary, a forgotten one matters only for a tie-breaker list without
         // `wait_for_all` (the setup named "list"). No other option gives such a ring quorum without a majority.
         let has_claim = latest > Some(Epoch::START) || self.setup.name == "list";
         // `misled` is true if a member has forgotten a primary that is newer than any that the members remember.
@@ -354,8 +379,14 @@ impl<'a> Runner<'a> {
     pub fn run(&mut self, action: Action, hosts: &mut [Host]) -> bool {
         use Action::{CancelWait, CastVote, DoubleVotes, ExpectPresent, Leave, Reload, Timeout};
         self.agreed = true;
+        let before: Vec<Option<QuorumMemory>> = hosts.iter().map(|host| host.disk.clone()).collect();
         match action {
             Action::Restart => self.restart(&mut hosts[0]),
+            Action::PowerCut | Action::LoseMemory => {
+                let left = if action == Action::PowerCut { hosts[0].synced.clone() } else { None };
+                self.damage(&mut hosts[0], left);
+                self.restart(&mut hosts[0]);
+            }
             Reload(at, _)
             | Timeout(at)
             | CastVote(at)
@@ -368,6 +399,12 @@ impl<'a> Runner<'a> {
         if action == Action::FormAndExpire {
             hosts.iter_mut().for_each(|host| self.expire(host));
             self.deliver(hosts, Set::MAX);
+        }
+        let is_start = matches!(action, Action::Restart | Action::PowerCut | Action::LoseMemory);
+        for (host, before) in hosts.iter_mut().zip(before) {
+            if host.disk != before && !is_start {
+                host.synced = before;
+            }
         }
         self.maps.config.take_changes();
         // Once all nodes have been in one ring, they all count each other, which ends `UncountedNodes`.

@@ -148,6 +148,9 @@ impl Setup {
             let intact = rings.iter().copied().find(|ring| ring >> at & 1 == 1);
             let ring = intact.unwrap_or(1 << at);
             steps.push((Action::Restart, 1 << at));
+            if file.needs_memory() {
+                steps.extend([(Action::PowerCut, 1 << at), (Action::LoseMemory, 1 << at)]);
+            }
             // The last node never reloads the second file, because a node rejects a file that does not list it.
             let files = if at + 1 == self.nodes { 1 } else { self.files.len() };
             steps.extend((0..files).map(|file| (Action::Reload(at as u8, file as u8), ring)));
