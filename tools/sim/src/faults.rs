@@ -60,8 +60,8 @@ pub enum Moment {
     AfterStore,
     /// A client receives a configuration change.
     Config,
-    /// Any output except `Sentinel`, `Observed`, `StorePromises` and the log lines in `UNCOUNTED`. The value is unused;
-    /// [`Trap::passes`] sets the count.
+    /// Any output except `Sentinel`, `Observed`, `StorePromises`, `StoreQuorumMemory` and the log lines in `UNCOUNTED`.
+    /// The value is unused; [`Trap::passes`] sets the count.
     Outputs(u32),
 }
 
@@ -103,6 +103,7 @@ impl Trap {
             (Moment::BeforeStore | Moment::AfterStore, Output::StoreRingSeq { .. }) => true,
             (Moment::Config, Output::EvsConfchg { .. } | Output::CpgConfchg { .. }) => true,
             (Moment::Outputs(_), Output::Log(line)) => !UNCOUNTED.iter().any(|start| line.text.starts_with(start)),
+            (Moment::Outputs(_), Output::StoreQuorumMemory(_)) => false,
             (Moment::Outputs(_), output) => {
                 !matches!(output, Output::Sentinel(_) | Output::Observed(_) | Output::StorePromises(_))
             }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use evensong_core::config::Inherited;
+use evensong_core::config::{Inherited, QuorumMemory};
 use evensong_core::input::Input;
 use evensong_core::marks::Marks;
 use evensong_core::run::Run;
@@ -110,6 +110,8 @@ pub struct Host {
     pub stored: u64,
     /// The highest expected votes on its disk.
     pub votes: u32,
+    /// The quorum memory on its disk.
+    pub quorum_memory: Option<QuorumMemory>,
     /// Its clock.
     pub clock: Clock,
     /// Until when the daemon is paused or busy.
@@ -199,6 +201,7 @@ impl Host {
             is_file_edited: false,
             stored: 0,
             votes: 0,
+            quorum_memory: None,
             clock,
             busy_until: 0,
             paused_at: 0,

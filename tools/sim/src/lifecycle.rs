@@ -32,6 +32,7 @@ impl World {
         if wiped {
             host.stored = 0;
             host.votes = 0;
+            host.quorum_memory = None;
         }
         if !number::may_be_stored(host.stored) {
             host.stored = 0;

@@ -37,6 +37,7 @@ impl World {
             cluster_name: "sim".to_owned(),
             last_ring_seq: host.stored,
             inherited: Default::default(),
+            quorum_memory: host.quorum_memory.clone(),
             frame_size: self.options.frame_size,
             honour_safe: self.options.honour_safe,
             always_frame: self.options.always_frame,

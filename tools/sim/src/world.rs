@@ -768,6 +768,10 @@ impl World {
                 host.saved_promises = Some((Instant(host.clock.local(self.now)), *promises));
                 Ok(())
             }
+            Output::StoreQuorumMemory(memory) => {
+                host.quorum_memory = Some(*memory);
+                Ok(())
+            }
             Output::StoreExpectedVotes { votes } => {
                 host.votes = votes;
                 Ok(())
