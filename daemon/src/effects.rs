@@ -1,7 +1,7 @@
 //! Work that the node (the protocol core, which does no I/O) has requested and the event loop has yet to do. Replies
 //! and events for clients are not queued here; they go straight to the IPC server.
 
-use evensong_core::config::Inherited;
+use evensong_core::config::{Inherited, QuorumMemory};
 use evensong_core::output::{CryptoPhase, LogEvent, Reading, Recovery, RuntimeSetting, SentinelOrders, SessionStep};
 
 use crate::net::Outbox;
@@ -15,6 +15,8 @@ pub struct Effects {
     pub promises: Option<Box<Inherited>>,
     /// The highest expected votes, to be stored on disk.
     pub expected_votes: Option<u32>,
+    /// The memory of the latest quorate ring, to be stored on disk.
+    pub quorum_memory: Option<Box<QuorumMemory>>,
     /// The reason for a shutdown, and its kind.
     pub shutdown: Option<(&'static str, Stop)>,
     /// A configuration reload is requested.

@@ -60,7 +60,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use evensong_core::config::Inherited;
+use evensong_core::config::{Inherited, QuorumMemory};
 use evensong_core::input::Input;
 use evensong_core::map::Map;
 use evensong_core::node::Node;
@@ -131,6 +131,8 @@ pub trait Environment {
     fn ring_seq_is_pending(&mut self) -> bool;
     /// Stores the highest expected votes seen so far.
     fn store_expected_votes(&mut self, votes: u32);
+    /// Stores the memory of the latest quorate ring, without waiting for the disk.
+    fn store_quorum_memory(&mut self, memory: &QuorumMemory);
     /// Records, for the next daemon on this host, which peers still hold a promise from this node not to become quorate
     /// without them. See `process/promises.rs`.
     fn store_promises(&mut self, promises: Inherited);
@@ -408,6 +410,9 @@ impl<S: Environment> EventLoop<S> {
         send_outbox(effects, &mut self.network, &mut self.env);
         if let Some(votes) = effects.expected_votes.take() {
             self.env.store_expected_votes(votes);
+        }
+        if let Some(memory) = effects.quorum_memory.take() {
+            self.env.store_quorum_memory(&memory);
         }
         for event in effects.log.drain(..) {
             self.env.log(event.level, event.subsystem, &event.text);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use evensong_core::config::Inherited;
+use evensong_core::config::{Inherited, QuorumMemory};
 use evensong_core::input::{Input, MapEdit};
 use evensong_core::map::Map;
 use evensong_core::node::Node;
@@ -26,7 +26,7 @@ use crate::history::{event, History, Record};
 use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, write_stderr, Level, Subsystem};
 use crate::net;
-use crate::process::{self, Background, PidFile, PromiseRecord, RunDir, State, Writer};
+use crate::process::{self, Background, PidFile, PromiseRecord, QuorumRecord, RunDir, State, Writer};
 use crate::sentinel::Sentinel;
 use crate::stats::CONFIG_FILE;
 
@@ -101,7 +101,7 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     let state_in = |dir: &Path| State::new(dir, config.node.node, !config.node.has_peers());
     let state = state_in(&config.system.state_dir);
     let previous = config.system.previous_state_dir.as_deref().map(state_in);
-    (config.node.last_ring_seq, config.node.quorum.tracked_votes) = process::restore(&state, previous.as_ref());
+    process::restore(&state, previous.as_ref(), &mut config.node);
     let (state_dir, node) = (config.system.state_dir.clone(), config.node.node.0);
     let result = serve(config, &run_dir, signals, background, state, version);
     if let Err(error) = &result {
@@ -152,7 +152,8 @@ fn serve(
     let (promises, inherited) = PromiseRecord::open(dir, &config.node);
     config.node.inherited = inherited;
     let (source, run_dir) = (config.source.clone(), Arc::clone(run_dir));
-    let env = Process { source, background, run_dir, work_dir, writer, promises, lock_memory };
+    let cluster_name = config.node.cluster_name.clone();
+    let env = Process { source, background, run_dir, work_dir, writer, cluster_name, promises, lock_memory };
     let backlog_max =
         crate::sys::memory::usable().map_or(config.limits.backlog_max, |bytes| bytes / BACKLOG_MEMORY_DIVISOR);
     let ipc = Server::new(Limits { backlog_max, ..config.limits });
@@ -207,6 +208,8 @@ struct Process {
     /// The state directory, which also becomes the working directory.
     work_dir: PathBuf,
     writer: Writer,
+    /// The cluster to which the stored quorum memory belongs.
+    cluster_name: String,
     promises: PromiseRecord,
     lock_memory: bool,
 }
@@ -249,6 +252,10 @@ impl Environment for Process {
 
     fn store_expected_votes(&mut self, votes: u32) {
         self.writer.store_expected_votes(votes);
+    }
+
+    fn store_quorum_memory(&mut self, memory: &QuorumMemory) {
+        self.writer.store_quorum_memory(QuorumRecord::new(&self.cluster_name, memory));
     }
 
     fn store_promises(&mut self, promises: Inherited) {

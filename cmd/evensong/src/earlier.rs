@@ -49,6 +49,7 @@ pub fn problems(
         members: snapshot.nodes.iter().filter(|node| node.member).map(member).collect(),
         votes: info(snapshot.node),
         tracked_votes,
+        awaited_tie_breaker: None,
         withheld: None,
         has_device,
         observed: keys::SUBJECTS.iter().zip(kinds).filter_map(observed).collect(),

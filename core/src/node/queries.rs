@@ -197,6 +197,11 @@ impl Node {
         self.control.registry.instance::<Votequorum>().info(node)
     }
 
+    /// The tie-breaker node, if the ring has half of the votes and lacks quorum because that node is absent.
+    pub fn awaited_tie_breaker(&self) -> Option<NodeId> {
+        self.control.registry.instance::<Votequorum>().awaited_tie_breaker()
+    }
+
     /// The active configuration.
     pub fn config(&self) -> &NodeConfig {
         &self.shared.config

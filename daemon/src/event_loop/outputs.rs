@@ -97,6 +97,7 @@ impl Outputs {
                 Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
                 Output::StorePromises(promises) => effects.promises = Some(promises),
                 Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),
+                Output::StoreQuorumMemory(memory) => effects.quorum_memory = Some(memory),
                 Output::Shutdown { reason, status, drains } => {
                     effects.shutdown = Some((reason, Stop { status, drains }))
                 }

@@ -31,6 +31,7 @@ pub fn run(data: &[u8]) {
         members,
         votes: None,
         tracked_votes: 0,
+        awaited_tie_breaker: None,
         withheld: None,
         has_device: false,
         observed: Vec::new(),

@@ -416,6 +416,7 @@ impl Health {
             members: self.peers.members.iter().map(member).collect(),
             votes: node.votes_of(node.id()),
             tracked_votes: tracked_votes(node),
+            awaited_tie_breaker: node.awaited_tie_breaker().map(|holder| holder.0),
             withheld: report.quorum,
             has_device: node.config().quorum.device.is_some(),
             observed: delivery.into_iter().chain(group).collect(),

@@ -7,12 +7,13 @@
 //! If a new ring's number is above the stored value, the event loop keeps running but holds back its outgoing frames,
 //! for at most [`WAIT_MAX`]. After that, an error is logged and the ring continues, as after a failed write. No frames
 //! are held again until the disk has caught up; meanwhile each new value replaces the unwritten one before it. Frames
-//! never wait for the expected votes to be written. At shutdown, the last writes get another [`WAIT_MAX`].
+//! never wait for the expected votes or the quorum memory to be written. At shutdown, the last writes get another
+//! [`WAIT_MAX`].
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::State;
+use super::{QuorumRecord, State};
 use crate::failures::{self, Operation};
 use crate::log::{self, Subsystem};
 
@@ -41,11 +42,18 @@ struct Shared {
     changed: Condvar,
 }
 
-/// The values that wait to be written, and the thread's progress.
+/// The values that wait to be written.
+#[derive(Debug, Default)]
+struct Values {
+    ring_seq: Option<u64>,
+    quorum: Option<QuorumRecord>,
+    votes: Option<u32>,
+}
+
+/// The thread's work and its progress.
 #[derive(Debug, Default)]
 struct WriteQueue {
-    ring_seq: Option<u64>,
-    votes: Option<u32>,
+    values: Values,
     /// The ring sequence number that the thread last wrote, or 0 before its first write. A restarted daemon gives its
     /// rings higher numbers than this.
     stored: u64,
@@ -59,7 +67,8 @@ struct WriteQueue {
 
 impl WriteQueue {
     fn has_values(&self) -> bool {
-        self.ring_seq.is_some() || self.votes.is_some()
+        let Values { ring_seq, quorum, votes } = &self.values;
+        ring_seq.is_some() || quorum.is_some() || votes.is_some()
     }
 
     fn is_busy(&self) -> bool {
@@ -71,7 +80,7 @@ impl Writer {
     /// `last` is the last ring sequence number in `state`. Starts at once to reserve the following ones.
     pub fn new(state: State, last: u64) -> Writer {
         let mut writer = Writer { state, shared: Arc::default(), runs: false, awaited: None, wait_max: WAIT_MAX };
-        writer.submit(|queue| queue.ring_seq = Some(last + AHEAD));
+        writer.submit(|values| values.ring_seq = Some(last + AHEAD));
         writer
     }
 
@@ -80,7 +89,7 @@ impl Writer {
     pub fn store_ring_seq(&mut self, seq: u64) {
         let stored = self.shared.queue().stored;
         if stored < seq + AHEAD / 2 {
-            self.submit(|queue| queue.ring_seq = Some(seq + AHEAD));
+            self.submit(|values| values.ring_seq = Some(seq + AHEAD));
         }
         if stored < seq && self.runs && !self.shared.queue().stalled {
             let deadline = self.awaited.map_or_else(|| Instant::now() + self.wait_max, |(_, deadline)| deadline);
@@ -105,11 +114,16 @@ impl Writer {
 
     /// Stores the highest expected votes in the background.
     pub fn store_expected_votes(&mut self, votes: u32) {
-        self.submit(|queue| queue.votes = Some(votes));
+        self.submit(|values| values.votes = Some(votes));
     }
 
-    fn submit(&mut self, put: impl FnOnce(&mut WriteQueue)) {
-        put(&mut self.shared.queue());
+    /// Stores the quorum memory in the background.
+    pub fn store_quorum_memory(&mut self, record: QuorumRecord) {
+        self.submit(|values| values.quorum = Some(record));
+    }
+
+    fn submit(&mut self, put: impl FnOnce(&mut Values)) {
+        put(&mut self.shared.queue().values);
         self.shared.changed.notify_all();
         if self.runs {
             return;
@@ -155,9 +169,12 @@ impl Shared {
 
     /// The thread's main loop: writes queued values until the `Writer` is dropped.
     fn work(&self, state: &State) {
-        while let Some((ring_seq, votes)) = self.next(state) {
+        while let Some(Values { ring_seq, quorum, votes }) = self.next(state) {
             if let Some(seq) = ring_seq.filter(|seq| state.store_ring_seq(*seq)) {
                 self.queue().stored = seq;
+            }
+            if let Some(record) = quorum {
+                state.store_quorum_memory(&record);
             }
             if let Some(votes) = votes {
                 state.store_expected_votes(votes);
@@ -166,7 +183,7 @@ impl Shared {
     }
 
     /// Waits for queued values and takes them. Returns `None` once the `Writer` is dropped and the queue is empty.
-    fn next(&self, state: &State) -> Option<(Option<u64>, Option<u32>)> {
+    fn next(&self, state: &State) -> Option<Values> {
         let mut queue = self.queue();
         queue.writing = false;
         if !queue.has_values() {
@@ -178,7 +195,7 @@ impl Shared {
         let idle = |queue: &mut WriteQueue| !queue.has_values() && !queue.closed;
         let mut queue = self.changed.wait_while(queue, idle).unwrap_or_else(PoisonError::into_inner);
         queue.writing = queue.has_values();
-        queue.writing.then(|| (queue.ring_seq.take(), queue.votes.take()))
+        queue.writing.then(|| std::mem::take(&mut queue.values))
     }
 }
 
@@ -187,6 +204,7 @@ mod tests {
     use std::fs::OpenOptions;
     use std::path::Path;
 
+    use evensong_core::config::QuorumMemory;
     use evensong_proto::ids::NodeId;
     use nix::sys::stat::Mode;
     use nix::unistd::mkfifo;
@@ -298,6 +316,21 @@ mod tests {
         assert!(!writer.shared.queue().stalled);
         disk.join().expect("the thread ends");
         *writer.shared.queue() = WriteQueue::default();
+    }
+
+    #[test]
+    fn the_latest_quorum_memory_is_written_by_the_shutdown_and_holds_no_frames() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let mut writer = Writer::new(State::new(dir.path(), NodeId(7), false), 0);
+        writer.wait_max = TIMEOUT;
+        let record = |seq| QuorumRecord::new("demo", &QuorumMemory { dropped: Some(seq), ..QuorumMemory::default() });
+        for seq in 1..=100 {
+            writer.store_quorum_memory(record(seq));
+            assert!(!writer.is_pending());
+        }
+        drop(writer);
+        let bytes = std::fs::read(dir.path().join("quorum_7")).expect("a file");
+        assert_eq!(QuorumRecord::decode(&bytes), Some(record(100)));
     }
 
     #[test]

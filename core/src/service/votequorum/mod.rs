@@ -167,6 +167,11 @@ impl Votequorum {
         requests::describe(&self.state, node).ok().filter(|_| self.enabled)
     }
 
+    /// The tie-breaker node, if this node's ring has half of the votes and lacks quorum because that node is absent.
+    pub fn awaited_tie_breaker(&self) -> Option<NodeId> {
+        self.ballot.decision()?.awaited_holder
+    }
+
     /// The policy that currently decides. During synchronization that is the counter, because it is not yet known
     /// whether all members send a report.
     fn policy(&mut self) -> (&mut dyn Policy, &mut LocalState) {

@@ -60,6 +60,7 @@ pub fn node_config(
         nodes,
         discovery: legacy::applies(root),
         last_ring_seq: 0,
+        quorum_memory: None,
         inherited: Default::default(),
         frame_size,
         data_path: match transport {

@@ -57,6 +57,8 @@ pub struct Cluster<'a> {
     pub votes: Option<Info>,
     /// The expected votes that `expected_votes_tracking` has stored; 0 without that option.
     pub tracked_votes: u32,
+    /// The tie-breaker node, if the ring has half of the votes and lacks quorum because that node is absent.
+    pub awaited_tie_breaker: Option<u32>,
     /// Why the ring withholds quorum despite its votes, if it does.
     pub withheld: Option<Diagnosis>,
     /// Whether a quorum device is configured.
@@ -202,6 +204,7 @@ pub fn own_problems(layout: &Layout, node: u32, summary: &Summary) -> Vec<Proble
         members,
         votes: None,
         tracked_votes: 0,
+        awaited_tie_breaker: None,
         withheld: None,
         has_device: false,
         observed: Vec::new(),

@@ -22,6 +22,9 @@ pub fn problem(cluster: &Cluster<'_>) -> Option<Problem> {
         ("this node is isolated".to_owned(), advice!("Repair the local fault below"))
     } else if let Some(withheld) = &cluster.withheld {
         (withheld.what.clone(), Advice::passed_on(withheld.advice))
+    } else if let Some(holder) = cluster.awaited_tie_breaker {
+        let (votes, advice) = Tally::new(cluster, info).describe();
+        (format!("{votes}; waiting for {}, which decides the tie", cluster.layout.title(holder)), advice)
     } else {
         Tally::new(cluster, info).describe()
     };

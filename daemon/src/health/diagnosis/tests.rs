@@ -36,6 +36,7 @@ fn diagnose_summaries(layout: &Layout, summaries: &[Summary]) -> Vec<Problem> {
         members: members.collect(),
         votes: None,
         tracked_votes: 0,
+        awaited_tie_breaker: None,
         withheld: None,
         has_device: false,
         observed: Vec::new(),

@@ -4,8 +4,7 @@ use super::agreement::{last_man, play, tie_breaker};
 use super::*;
 
 fn awaited_holder(cluster: &Cluster, node: u32) -> Option<u32> {
-    let decision = cluster.nodes[&node].service.ballot.decision()?;
-    decision.awaited_holder.map(|holder| holder.0)
+    cluster.nodes[&node].service.awaited_tie_breaker().map(|holder| holder.0)
 }
 
 #[test]
