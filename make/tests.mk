@@ -9,7 +9,8 @@ COMMIT_0.3.0   := ae9cb158879b238ca06656cb728bb2172cf17fbc
 COMMIT_0.4.0   := b5bd6f941a02645ca07ec42e44c3175f3d9654ca
 COMMIT_0.5.0   := 5c0f046780de738bfe14c97f49107b3b99882a70
 COMMIT_0.6.0   := 5cd411fbc819b27eb3c132959a2b0c8e85bae60b
-RELEASE_BUILDS := $(addprefix target/release-,0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0)
+COMMIT_0.7.0   := cf5e6f695e94dfe91cfb0b2860e041dde33a19e2
+RELEASE_BUILDS := $(addprefix target/release-,0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0)
 RELEASE_TREE   ?= $(RELEASE_BUILDS)
 
 # Every target that uses the staged tree depends on stage, so its programs need not check the tree again.
@@ -92,7 +93,7 @@ help-all::
 	@echo '  make test-failures fail each kind of system call of a running daemon, and exhaust its limits; needs root'
 	@echo '  make test-replica  replicated state and an election in C, through 50 faults with power failures, and'
 	@echo '                     with 400 MB of state; needs root and loop devices'
-	@echo '  make test-upgrade  build releases 0.1.0 to 0.6.0 from git, and run their clients and daemons with this build'
+	@echo '  make test-upgrade  build releases 0.1.0 to 0.7.0 from git, and run their clients and daemons with this build'
 	@echo '                     (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo '  make loom          model-check the wake-up protocol of the shared-memory ring buffers'
 	@echo '  make fuzz          fuzz the IPC and wire decoders, FUZZ_SECONDS=120 for each target'

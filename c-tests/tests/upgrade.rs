@@ -279,6 +279,51 @@ fn a_mixed_ring_agrees_on_quorum() {
     }
 }
 
+/// While node 4 is off, the restart of node 3 or 2 leaves a tie, which the rest wins. Node 1 is the tie-breaker node,
+/// and restarts when node 4 is back. The second upgrade finds a quorum memory that the downgrade has outdated.
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn a_rolling_upgrade_with_a_tie_breaker_keeps_quorum() {
+    const ALL: &[usize] = &[1, 2, 3, 4];
+    if !release_tree().join("core/src/node/quorum.rs").exists() {
+        return c_tests::note("this upgrade is checked from release 0.7.0 on");
+    }
+    let Some(lab) = Lab::new(4) else { return };
+    let quorum = "quorum {\n  provider: corosync_votequorum\n  auto_tie_breaker: 1\n}";
+    lab.configure(Config::default().section(quorum));
+    ALL.iter().for_each(|number| start(&lab, *number, Release));
+    expect_quorum(&lab, ALL, true, 4);
+    for build in [Current, Release, Current] {
+        let losses = quorum_losses(&lab, 1);
+        stop_beside(&lab, 4, &[1, 2, 3]);
+        for (number, rest) in [(3, [1, 2]), (2, [1, 3])] {
+            stop_beside(&lab, number, &rest);
+            start(&lab, number, build);
+            expect_quorum(&lab, &[1, 2, 3], true, 4);
+        }
+        start(&lab, 4, build);
+        expect_quorum(&lab, ALL, true, 4);
+        assert_eq!(quorum_losses(&lab, 1), losses, "{build:?}: {}", lab.node(1).log());
+
+        let losses = quorum_losses(&lab, 2);
+        stop_beside(&lab, 1, &[2, 3, 4]);
+        start(&lab, 1, build);
+        expect_quorum(&lab, ALL, true, 4);
+        assert_eq!(quorum_losses(&lab, 2), losses, "{build:?}: {}", lab.node(2).log());
+    }
+}
+
+/// Stops one of four nodes, and expects the `rest` to be quorate.
+fn stop_beside(lab: &Lab, number: usize, rest: &[usize]) {
+    assert!(lab.node(number).stop().0.success());
+    expect_quorum(lab, rest, true, 4);
+}
+
+/// How often the log of a node says that it has no quorum.
+fn quorum_losses(lab: &Lab, number: usize) -> usize {
+    lab.node(number).log().matches("non-primary component").count()
+}
+
 /// The node is alone, so it can get the ring sequence number and the expected votes only from its state directory.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]

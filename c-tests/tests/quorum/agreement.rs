@@ -12,7 +12,7 @@ use crate::{config, TIMEOUT};
 /// Quorum options with a tie-breaker list, that is, several ids in `auto_tie_breaker_node`.
 const LIST: &str = "auto_tie_breaker: 1\nauto_tie_breaker_node: 1 3";
 
-fn cluster(engines: &[Engine], options: &str) -> Option<Lab> {
+pub fn cluster(engines: &[Engine], options: &str) -> Option<Lab> {
     if !engines.iter().all(|engine| engine.is_available()) {
         return None;
     }
@@ -23,7 +23,7 @@ fn cluster(engines: &[Engine], options: &str) -> Option<Lab> {
 }
 
 /// Waits until these nodes form a ring and the quorum state of each, as `c/lab/view.c` prints it, starts with `wanted`.
-fn expect(lab: &Lab, ring: &[usize], wanted: &str) {
+pub fn expect(lab: &Lab, ring: &[usize], wanted: &str) {
     expect_on(lab, ring, ring, wanted);
 }
 
@@ -44,7 +44,7 @@ fn expect_on(lab: &Lab, ring: &[usize], members: &[usize], wanted: &str) {
     }
 }
 
-fn stop(lab: &Lab, numbers: &[usize]) {
+pub fn stop(lab: &Lab, numbers: &[usize]) {
     numbers.iter().for_each(|number| assert!(lab.node(*number).stop().0.success()));
 }
 

@@ -2,6 +2,7 @@
 
 mod agreement;
 mod extra_info;
+mod memory;
 mod notifications;
 mod partitions;
 mod stall;
