@@ -58,7 +58,13 @@ impl Bounds {
         }
     }
 
-    /// The same beside a node with heavy loss, which is outside the model. If the operator's timeout leaves no room
+    /// No gap inside the fault model may be longer, even where [`Bounds::gap`] is only measured.
+    pub fn longest_gap(self, cause: Cause) -> Duration {
+        let timeout = if cause == Cause::Hang { self.stall_limit } else { self.failure };
+        self.grown(2 * (timeout + CHANGE))
+    }
+
+    /// The longest gap beside a node with heavy loss, which is outside the model. If the operator's timeout leaves no room
     /// for that limit, a token that gets through at the last moment may add a second timeout.
     pub fn gap_under_heavy_loss(self) -> Duration {
         let usual = self.gap(Cause::Silence);
@@ -81,7 +87,12 @@ impl Bounds {
         (ms(least) + (timeout - ms(from)) * (most - least) / (to - from)).saturating_sub(2 * self.rotation)
     }
 
-    /// The time within which a node that has contact again must be back.
+    /// The time within which a node that has contact again must be back, after a fault that was alone.
+    pub fn promised_return(self) -> Duration {
+        self.grown(Duration::from_secs(5))
+    }
+
+    /// The shorter time against which all returns inside the fault model are measured.
     pub fn back(self) -> Duration {
         self.grown(Duration::from_secs(3))
     }

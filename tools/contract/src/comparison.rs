@@ -110,27 +110,27 @@ pub fn compare(
         }
         let history = reference(number);
         if let Some(text) = history.broken {
-            return vec![Violation { property: Property::Reference, text }];
+            return vec![Violation::new(Property::Reference, text)];
         }
         checked.iter().for_each(|checked| retain_worse(&mut suspects, first.scenario, [checked, &history]));
         references.push(history);
         if number + 1 < repeats.evensong && !suspects.is_empty() {
             let history = again(number + 1);
             if let Some(text) = history.broken {
-                return vec![Violation { property: Property::Invariant, text }];
+                return vec![Violation::new(Property::Invariant, text)];
             }
             references.iter().for_each(|other| retain_worse(&mut suspects, first.scenario, [&history, other]));
             checked.push(history);
         }
     }
-    let violation = |Suspect { subject, evensong, reference }: Suspect| Violation {
-        property: subject.property(),
-        text: format!(
+    let violation = |Suspect { subject, evensong, reference }: Suspect| {
+        let text = format!(
             "{}: at least {} in the checked runs, but at most {} in corosync's reference runs",
             subject.name(),
             round(evensong),
             round(reference)
-        ),
+        );
+        Violation::new(subject.property(), text)
     };
     suspects.into_iter().map(violation).collect()
 }

@@ -8,16 +8,13 @@ use std::time::Duration;
 use crate::bounds::{Bounds, Cause};
 use crate::history::View;
 use crate::nodes::Nodes;
-use crate::run::{length, overlap, Period, Run};
-use crate::scenario::{Action, Step};
+use crate::run::{length, Period, Run};
 use crate::state::{Health, State};
 
 /// The time for which a removal is held against a node.
 const FIVE_MINUTES: Duration = Duration::from_secs(300);
 /// corosync-qnetd drops a client that has been silent for this long.
 const DEAD_PEER: Duration = Duration::from_secs(12);
-/// Each ring's sequence number exceeds that of its predecessor by this much.
-const RING_STEP: u64 = 4;
 
 /// The ends of bad links of which `ring` may remove either during `period`, because nothing tells them apart at some
 /// time in it. That one of them fails later, or has restarted earlier, does not make the choice wrong.
@@ -130,38 +127,6 @@ pub(crate) fn device_wait(run: &Run<'_>) -> Duration {
     run.cluster.quorum.device.map_or(Duration::ZERO, |sync_timeout| sync_timeout.max(DEAD_PEER))
 }
 
-/// Whether `witness` sees `node` leave at `time` because a fault has interrupted the installation of a ring. Members
-/// install a ring as the token passes, so the two then come from different rings. Their next ring must have both, and
-/// each such departure needs a fault of its own.
-///
-/// Scenario: `guest-restarts-in-the-commit`.
-pub(crate) fn is_interrupted_ring(run: &Run<'_>, witness: usize, node: usize, time: Duration) -> bool {
-    let Some(next) = run.view_after(witness, time) else { return false };
-    let missed_a_ring = |member: usize| {
-        let last = run.view_before(member, next).filter(|it| it.ring + RING_STEP < next.ring)?;
-        // A ring is notified again when it loses quorum, which can be long after the fault.
-        run.record(member).views.iter().find(|it| (it.ring, it.members) == (last.ring, last.members))
-    };
-    let Some(before) = missed_a_ring(witness).or(missed_a_ring(node)) else { return false };
-    let previous = run.record(witness).departures.iter().rfind(|(at, left)| *left == node && *at < time);
-    let since = run.with_lead(&(time..time)).start.max(before.at).max(previous.map_or(Duration::ZERO, |it| it.0));
-    // The first step hits a settled cluster, which is not installing a ring.
-    let steps = run.scenario.steps();
-    let mut faults = steps.iter().filter(|step| step.at > steps[0].at && step.action.repair().is_some());
-    next.members.contains(node) && faults.any(|step| (since..=time).contains(&step.at))
-}
-
-/// Whether two nodes part at `time` because no majority can have both. One of them must be quorate afterwards.
-///
-/// Scenario: `only-a-parted-group-has-quorum`.
-pub(crate) fn parting_keeps_quorum(run: &Run<'_>, both: Nodes, time: Duration) -> bool {
-    let needs_parting = |state: &State| state.possible_majorities().map(|it| (it & both).len()).max() == Some(1);
-    let lead = run.with_lead(&(time..time));
-    let is_quorate_apart = |view: &View| view.at >= lead.start && view.quorate && !view.members.includes(both);
-    run.conditions.during(lead.clone()).iter().any(needs_parting)
-        && both.iter().any(|node| run.record(node).views.iter().any(is_quorate_apart))
-}
-
 /// For how long after the end of a daemon "one quorate side" does not apply to its successor's ring, if there is no
 /// quorum provider. That ring has no quorum to withhold.
 ///
@@ -176,52 +141,6 @@ pub fn restart_without_provider(bounds: Bounds) -> Duration {
 /// Scenario: the simulator's test `each_fragment_of_a_safe_message_may_add_one_bound_under_loss`.
 pub fn gap_with_safe_fragments(bounds: Bounds, fragments: u32) -> Duration {
     bounds.gap(Cause::Silence) * (1 + fragments)
-}
-
-/// The starts of the repeated outages in `period` that interrupt the membership change for a daemon that has started or
-/// ended. Each gets a gap of its own. A short repair can advance that change without completing it, and the new ring's
-/// token then renews all promises, although no message is delivered.
-///
-/// Scenario: `short-repair-advances-a-change`.
-pub(crate) fn outages_during_a_change(run: &Run<'_>, period: &Period) -> Vec<Duration> {
-    let is_pending = |step: &Step, time: Duration| {
-        let (Action::Start(changed) | Action::Stop(changed) | Action::Kill(changed)) = step.action else {
-            return false;
-        };
-        let has_no_ring_since = |node: usize| run.view_at(node, time).is_some_and(|view| view.at < step.at);
-        step.at < time && run.conditions.at(time).running().without(changed).iter().any(has_no_ring_since)
-    };
-    let is_silent = |state: &State| !state.frozen().is_empty() || state.losses().any(|loss| loss == 100);
-    let outages = run.conditions.spans(period.clone(), is_silent);
-    let starts = outages.iter().skip(1).map(|outage| outage.start);
-    starts.filter(|start| run.scenario.steps().iter().any(|step| is_pending(step, *start))).collect()
-}
-
-/// The part of `period` in which `node` and `ring`, both without quorum, stay apart because a quorate ring is stalled
-/// and may need the vote of one of their members. That member reaches all others of the ring, or gives quorum to what
-/// is left of it. A merge would make it unavailable just then. A stall excuses no more than the bound of a gap,
-/// or the time until the ring's promises to its lost members end.
-///
-/// Scenarios: `candidates-wait-for-a-stalled-ring`, `lost-member-reaches-the-guest-of-a-rescue`.
-pub(crate) fn stalled_host_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
-    let Some(own) = run.view_at(node, period.start).filter(|own| !own.quorate && !ring.quorate) else {
-        return Duration::ZERO;
-    };
-    let (waiting, state) = (own.members | ring.members, run.conditions.at(period.start));
-    let reaches = |one: usize, other: usize| state.runs(other) && state.loss_between(one, other) < 100;
-    let reaching =
-        |hosts: Nodes| Nodes::from_iter(waiting.iter().filter(|node| hosts.iter().all(|it| reaches(*node, it))));
-    let is_host = |host: &usize| {
-        let Some(view) = run.view_at(*host, period.start).filter(|view| view.quorate) else { return false };
-        let others = view.members - waiting;
-        let left = Nodes::from_iter(others.iter().filter(|member| reaches(*host, *member)));
-        !reaching(others).is_empty() || !state.has_quorum(left, false) && state.has_quorum(left | reaching(left), false)
-    };
-    let bound = run.bounds(period.start).gap(Cause::Silence);
-    let hosts = Nodes::from_iter((state.running() - waiting).iter().filter(is_host));
-    let (stalls, promised) = (hosts.iter().flat_map(|host| run.stalls(host)), promises_end(run, hosts, period.start));
-    let allowed = |stall: Period| stall.start..stall.end.min(promised.max(stall.start + bound));
-    stalls.map(|stall| overlap(period, &allowed(stall))).max().unwrap_or_default()
 }
 
 /// Whether a healthy node may be removed at `time` because the `silent` one is quorate alone. The healthy node had to

@@ -9,7 +9,7 @@ use crate::bounds::CHANGE;
 use crate::history::{History, View};
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period};
-use crate::verdict::{Property, Violation};
+use crate::verdict::{Property, Severity, Violation};
 
 /// Nodes that must stay in one ring.
 #[derive(Clone, Copy, Debug)]
@@ -36,8 +36,10 @@ pub struct Incident {
     pub senders: Nodes,
     /// The longest gap within a spared group.
     pub gap: Duration,
-    /// The times at which a repeated outage begins that gets a gap of its own, in ascending order.
-    pub new_gaps: Vec<Duration>,
+    /// A longer gap than this breaks a promise, even if `gap` is only measured.
+    pub longest_gap: Duration,
+    /// What a violation means.
+    pub severity: Severity,
 }
 
 /// Something that a group should not have suffered.
@@ -107,23 +109,22 @@ impl Incident {
             let text = self.unexplained(|group| group.harms(history, &self.period))?;
             Some(format!("{text}, although the fault is elsewhere"))
         };
-        let limit = self.gap.saturating_add(history.resolution);
-        let gap = self.unexplained(|group| {
-            let mut gaps = group.gaps(self.senders, history, &self.period, limit);
-            gaps.retain(|gap| self.longest_part(&gap.period) > limit);
-            gaps
-        });
-        let gap = gap.map(|text| format!("{text}; the bound is {}", seconds(self.gap)));
-        let found = [(Property::Tolerance, early.or_else(spread)), (Property::BoundedGap, gap)];
-        found.into_iter().filter_map(|(property, text)| Some(Violation { property, text: text? })).collect()
+        let harm = early.or_else(spread);
+        let harm = harm.map(|text| Violation { property: Property::Tolerance, severity: self.severity, text });
+
+        let mut gap = self.check_gaps(history, self.gap, self.severity);
+        if gap.is_some() && self.severity == Severity::Miss {
+            gap = self.check_gaps(history, self.longest_gap, Severity::BrokenPromise).or(gap);
+        }
+        harm.into_iter().chain(gap).collect()
     }
 
-    /// The longest part of a `gap` that belongs to one outage.
-    fn longest_part(&self, gap: &Period) -> Duration {
-        let mut borders = vec![gap.start];
-        borders.extend(self.new_gaps.iter().filter(|at| gap.contains(at)));
-        borders.push(gap.end);
-        borders.windows(2).map(|part| part[1] - part[0]).max().unwrap_or_default()
+    /// The first gap within a spared group that is longer than `bound`.
+    fn check_gaps(&self, history: &History, bound: Duration, severity: Severity) -> Option<Violation> {
+        let limit = bound.saturating_add(history.resolution);
+        let text = self.unexplained(|group| group.gaps(self.senders, history, &self.period, limit))?;
+        let text = format!("{text}; the bound is {}", seconds(bound));
+        Some(Violation { property: Property::BoundedGap, severity, text })
     }
 
     /// The first harm that hits a spared group, whichever end of a broken link is blamed at that time.

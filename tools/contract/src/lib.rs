@@ -4,7 +4,7 @@
 //! A [`Scenario`] is a cluster and a list of timed faults. The simulator or the lab (real daemons in network
 //! namespaces) plays it, and returns a [`History`] of what a client on each node saw: rings, quorum and deliveries.
 //! [`judge`] checks that history. Most properties hold only if the scenario is inside the fault model, which [`place`]
-//! decides.
+//! decides. They are promised only for one fault, and each [`Violation`] has the [`Severity`] that follows from that.
 //!
 //! This crate does not depend on the core, so that the checks cannot take their limits from the implementation.
 //! `docs/internals/CONTRACT.md` describes the contract, and `docs/reference/SCENARIOS.md` the format of scenario files.
@@ -31,6 +31,7 @@ mod incident;
 mod measures;
 mod model;
 mod nodes;
+mod one_fault;
 pub mod parallel;
 mod parse;
 mod properties;
@@ -52,10 +53,11 @@ pub use incident::{Group, Incident};
 pub use measures::summary;
 pub use model::{place, Outside, MOST_LOSS};
 pub use nodes::Nodes;
+pub use one_fault::{promised_part, PROMISED_LOSS, PROMISED_ROUND_TRIP};
 pub use parse::{parse, scenario_files, ParseError};
 pub use properties::quorum::removed_while_quorate;
 pub use scenario::{Action, Edit, Limit, Paths, Scenario, Step};
 pub use search::Search;
 pub use state::{Health, Path, State};
-pub use verdict::{judge, judge_alone, judge_reference, measure, Engine, Property, Violation};
+pub use verdict::{judge, judge_alone, judge_reference, measure, Engine, Property, Severity, Violation};
 pub use wire::{Packet, Passage, Wire};

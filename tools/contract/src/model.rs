@@ -1,4 +1,5 @@
-//! The fault model: the schedules for which the contract promises times and members.
+//! The fault model: the schedules in which times and members are checked. They are promised in the part of it that
+//! [`one_fault`](crate::one_fault) describes, and measured in the rest.
 //!
 //! No protocol keeps a bound beside arbitrary faults, so the model allows one *cause* at a time. A cause may repeat on
 //! the same node or link, and another one may begin only when the ring has been settled for *F* + 2 s. Meanwhile some
@@ -101,16 +102,22 @@ pub(crate) fn check_paths(scenario: &Scenario, conditions: &Conditions) -> Resul
         if all.iter().filter_map(|node| state.limit(node)).any(is_narrow) {
             return Err(Outside::NarrowPath);
         }
-        let hop = |from: usize, to: usize| {
-            let is_queued = |state: &State| state.paths(from, to).any(|path| path.is_queued);
-            let queue = is_queued(state).then(|| conditions.first_time(state.since(), |later| !is_queued(later)));
-            state.delay(from, to) + queue.map_or(Duration::ZERO, |end| end - state.since())
-        };
-        if all.pairs().any(|(one, other)| hop(one, other) + hop(other, one) >= failure / 10) {
+        if longest_round_trip(state, conditions) >= failure / 10 {
             return Err(Outside::SlowPath);
         }
     }
     Ok(())
+}
+
+/// The longest round trip between two nodes in a state, including the wait in a queue.
+pub(crate) fn longest_round_trip(state: &State, conditions: &Conditions) -> Duration {
+    let hop = |from: usize, to: usize| {
+        let is_queued = |state: &State| state.paths(from, to).any(|path| path.is_queued);
+        let queue = is_queued(state).then(|| conditions.first_time(state.since(), |later| !is_queued(later)));
+        state.delay(from, to) + queue.map_or(Duration::ZERO, |end| end - state.since())
+    };
+    let round_trips = state.cluster().all().pairs().map(|(one, other)| hop(one, other) + hop(other, one));
+    round_trips.max().unwrap_or_default()
 }
 
 /// Whether a step ends a daemon without its leave message.

@@ -9,6 +9,7 @@ use crate::cluster::Cluster;
 use crate::conditions::{Conditions, Faults};
 use crate::history::{History, Record, View, PROBE_INTERVAL};
 use crate::scenario::{Action, Scenario};
+use crate::verdict::Severity;
 
 /// A delay of a message by at least this much is a stall of the ring.
 const STALL: Duration = Duration::from_millis(600);
@@ -37,6 +38,8 @@ pub struct Run<'a> {
     pub cluster: Cluster,
     pub conditions: Conditions,
     pub history: &'a History,
+    /// What a violation of a time or of the members means in this run.
+    pub severity: Severity,
     /// The bounds that the steps lead to, each with the period in which it applies.
     bounds: Vec<(Period, Bounds)>,
 }
@@ -55,7 +58,21 @@ impl<'a> Run<'a> {
                 bounds.push((state.since()..Duration::MAX, next));
             }
         }
-        Run { scenario, cluster, conditions, history, bounds }
+        Run { scenario, cluster, conditions, history, severity: Severity::NoPromise, bounds }
+    }
+
+    /// This run, in which a violation of a time or of the members has this `severity`.
+    pub fn judged_as(self, severity: Severity) -> Run<'a> {
+        Run { severity, ..self }
+    }
+
+    /// The time within which a node that has contact again at `time` must be back.
+    pub fn return_time(&self, time: Duration) -> Duration {
+        let bounds = self.bounds(time);
+        if self.severity == Severity::BrokenPromise {
+            return bounds.promised_return();
+        }
+        bounds.back()
     }
 
     pub fn record(&self, node: usize) -> &'a Record {

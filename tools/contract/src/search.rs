@@ -72,7 +72,7 @@ impl Search {
 /// schedule near a timeout can go either way, so all repeated runs must agree.
 fn lengthen(scenario: &Scenario, repeats: Repeats, play: impl Fn(&Scenario, u32) -> History) -> Result<(), Violation> {
     let removal = |scenario: &Scenario, number: u32| match play(scenario, number) {
-        History { broken: Some(text), .. } => Err(Violation { property: Property::Invariant, text }),
+        History { broken: Some(text), .. } => Err(Violation::new(Property::Invariant, text)),
         history => Ok(history.first_departure()),
     };
     if removal(scenario, 0)?.is_some() {
@@ -89,7 +89,7 @@ fn lengthen(scenario: &Scenario, repeats: Repeats, play: impl Fn(&Scenario, u32)
         }
         let text =
             format!("if {what} {LONGER} times as long, node {witness} sees node {node} leave at {}", seconds(at));
-        return Err(Violation { property: Property::LongerTimeouts, text });
+        return Err(Violation::new(Property::LongerTimeouts, text));
     }
     Ok(())
 }

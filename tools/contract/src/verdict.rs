@@ -3,6 +3,8 @@
 use std::cell::RefCell;
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::comparison::{compare, Repeats};
 use crate::history::History;
 use crate::measures::Subject;
@@ -56,13 +58,35 @@ pub enum Property {
     Reference,
 }
 
+/// What the failure of a check means. The most severe comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Severity {
+    /// A promise of `docs/concepts/GUARANTEES.md` is broken. That fails every run.
+    BrokenPromise,
+    /// A bound of the measured tier is missed. A scripted run fails, and among random ones the rate counts.
+    Miss,
+    /// A check has failed that guards a gain, but no promise. That fails a run with a fixed seed.
+    NoPromise,
+}
+
 /// A property that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// Which one.
     pub property: Property,
+    /// What that means.
+    pub severity: Severity,
     /// A description of the violation.
     pub text: String,
+}
+
+impl Violation {
+    /// A violation of a property whose severity does not depend on the faults.
+    pub(crate) fn new(property: Property, text: String) -> Violation {
+        let is_promised = matches!(property, Property::Invariant | Property::Convergence);
+        let severity = if is_promised { Severity::BrokenPromise } else { Severity::NoPromise };
+        Violation { property, severity, text }
+    }
 }
 
 /// Applies all checks. `play` gets an engine and a run number, and should vary the run's timing with that number.
@@ -77,7 +101,13 @@ pub fn judge(scenario: &Scenario, repeats: Repeats, mut play: impl FnMut(Engine,
         true => Subject::all(&run),
         false => Vec::from_iter(Subject::overlap(&run).filter(|_| place(scenario).is_ok())),
     };
-    violations.extend(compare_engines(&run, subjects, repeats, play));
+    for mut worse in compare_engines(&run, subjects, repeats, play) {
+        // Inside the model, the time between the two sides of a split belongs to the measured tier.
+        if worse.property == Property::OneQuorateSide && place(scenario).is_ok() {
+            worse.severity = Severity::Miss;
+        }
+        violations.push(worse);
+    }
     violations
 }
 
@@ -92,16 +122,15 @@ pub fn measure(scenario: &Scenario, repeats: Repeats, mut play: impl FnMut(Engin
 /// cluster, and meet the scenario's expectations.
 pub fn judge_alone(scenario: &Scenario, engine: Engine, history: &History) -> Vec<Violation> {
     let is_reference = engine == Engine::Corosync;
-    let violation = |property: Property, text: String| Violation {
-        property: if is_reference { Property::Reference } else { property },
-        text,
+    let violation = |property: Property, text: String| {
+        Violation::new(if is_reference { Property::Reference } else { property }, text)
     };
     if let Some(text) = &history.broken {
         return vec![violation(Property::Invariant, text.clone())];
     }
     let run = Run::new(scenario, history);
     let mut violations = match engine {
-        Engine::Evensong => properties::check(&run),
+        Engine::Evensong => properties::check(scenario, history),
         Engine::Corosync => Vec::from_iter(slow::check(&run).map(|text| violation(Property::Tolerance, text))),
     };
     violations.extend(history.apart.clone().map(|text| violation(Property::Convergence, text)));
@@ -134,7 +163,7 @@ pub fn judge_reference(scenario: &Scenario, repeats: Repeats, mut play: impl FnM
     let again = |number: u32| play.borrow_mut()(2 * number);
     let reference = |number: u32| play.borrow_mut()(2 * number + 1);
     let alarms = compare(&run, Subject::all(&run), repeats, again, reference).into_iter();
-    let alarms = alarms.map(|alarm| Violation { property: Property::Reference, ..alarm });
+    let alarms = alarms.map(|alarm| Violation::new(Property::Reference, alarm.text));
     violations.into_iter().chain(alarms).collect()
 }
 
@@ -169,8 +198,18 @@ impl fmt::Display for Property {
     }
 }
 
+impl fmt::Display for Severity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Severity::BrokenPromise => "a broken promise",
+            Severity::Miss => "a measured miss",
+            Severity::NoPromise => "no promise",
+        })
+    }
+}
+
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.property, self.text)
+        write!(f, "{} ({}): {}", self.property, self.severity, self.text)
     }
 }

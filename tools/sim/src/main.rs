@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use clap::Parser;
 use evensong_contract::parallel::{cores, in_order};
+use evensong_contract::Severity;
 use evensong_sim::campaign::Campaign;
 use evensong_sim::contract::suite::Contract;
 use evensong_sim::growth::Growth;
@@ -64,9 +65,9 @@ struct Args {
     /// Run each seed twice to check determinism.
     #[arg(long)]
     twice: bool,
-    /// Has no effect, because every violation fails a run.
-    #[arg(long = "strict", hide = true)]
-    _strict: bool,
+    /// Only list the seeds that miss a bound of the measured tier, whose rate `campaign` judges.
+    #[arg(long)]
+    allow_misses: bool,
     /// Continue after a failed seed.
     #[arg(long)]
     keep_going: bool,
@@ -263,7 +264,7 @@ struct Done {
     report: Report,
     /// The kind of its failure, and a description.
     failure: Option<(&'static str, String)>,
-    /// Its exit code. A failure that corosync's traffic explains gives 0.
+    /// Its exit code. An allowed miss gives 0, and so does a failure that corosync's traffic explains.
     code: u8,
 }
 
@@ -303,7 +304,15 @@ fn run_seed(args: &Args, seed: u64) -> Done {
             })
         }
         Outcome::Ok => None,
-        Outcome::Wrong(wrong) => Some(("WRONG", format!("{:?}: {}", wrong.property, wrong.text))),
+        Outcome::Wrong(wrong) if wrong.property.severity() == Severity::Miss => {
+            if args.allow_misses {
+                code = 0;
+            }
+            Some(("MISS", format!("{}: {}", wrong.property, wrong.text)))
+        }
+        Outcome::Wrong(wrong) => {
+            Some(("WRONG", format!("{} ({}): {}", wrong.property, wrong.property.severity(), wrong.text)))
+        }
         Outcome::Stuck(text) => Some(("STUCK", text.clone())),
         Outcome::Crash(text) => Some(("CRASH", text.clone())),
     };

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::Duration;
 
-use evensong_contract::{Bounds, Cause};
+use evensong_contract::{Bounds, Cause, Severity};
 use evensong_core::time::Span;
 
 use crate::check::membership::bounds;
@@ -27,6 +27,9 @@ const CHANGE_ROTATIONS: u64 = 20;
 /// The frames that a recovery copies in that many rotations, with corosync's default window of 50.
 const CHANGE_COPIES: u32 = 50 * CHANGE_ROTATIONS as u32;
 
+/// Convergence is promised without a time. A run counts as stuck when this many times the measured bound has passed.
+const STUCK_FACTOR: u64 = 10;
+
 /// The outcome of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -41,6 +44,24 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// What this outcome means, if it is a failure.
+    pub fn severity(&self) -> Option<Severity> {
+        match self {
+            Outcome::Ok => None,
+            Outcome::Wrong(wrong) => Some(wrong.property.severity()),
+            Outcome::Stuck(_) | Outcome::Crash(_) => Some(Severity::BrokenPromise),
+        }
+    }
+
+    /// The more severe of two outcomes, or else this one.
+    fn or_worse(self, other: Outcome) -> Outcome {
+        match (self.severity(), other.severity()) {
+            (None, _) => other,
+            (Some(own), Some(others)) if others < own => other,
+            _ => self,
+        }
+    }
+
     /// The simulator's exit code for this outcome.
     pub fn code(&self) -> u8 {
         match self {
@@ -127,9 +148,17 @@ pub fn report(world: &World, outcome: Outcome) -> Report {
 
 /// Plays a new world through its faults until it has settled, and makes the final checks.
 pub fn play(world: &mut World) -> Outcome {
-    if let Some(Err(outcome)) = world.options.plan.map(|plan| Trial::play(world, plan)) {
-        return outcome;
+    let Some(plan) = world.options.plan else { return play_faults(world) };
+    let trial = Trial::play(world, plan).err().unwrap_or(Outcome::Ok);
+    // The run continues after a lesser failure, which must not hide a broken promise.
+    if trial.severity() == Some(Severity::BrokenPromise) {
+        return trial;
     }
+    trial.or_worse(play_faults(world))
+}
+
+/// Plays the random faults, if the profile has any, and everything after them.
+fn play_faults(world: &mut World) -> Outcome {
     let (fault_time, max) = (world.options.fault_time, world.options.events_max);
     if max > 0 {
         world.events_end = max;
@@ -154,16 +183,26 @@ pub fn play(world: &mut World) -> Outcome {
     if let Err(wrong) = links::converge(world) {
         return Outcome::Wrong(wrong);
     }
-    let mut outcome = settle(world, bound(world));
-    if outcome == Outcome::Ok && world.now < late {
+    let mut outcome = converge(world);
+    if outcome.severity() != Some(Severity::BrokenPromise) && world.now < late {
         // A delayed join from the fault phase, or such a promise, may still cause a membership change.
         world.run_until(late);
-        outcome = settle(world, bound(world));
+        outcome = outcome.or_worse(converge(world));
     }
-    if outcome != Outcome::Ok {
+    if outcome.severity() == Some(Severity::BrokenPromise) {
         return outcome;
     }
-    finish(world)
+    outcome.or_worse(finish(world))
+}
+
+/// Waits for the cluster to settle. If that takes longer than [`bound`], the outcome is a miss of the measured tier.
+fn converge(world: &mut World) -> Outcome {
+    let text = match settle(world, bound(world)) {
+        Outcome::Stuck(text) => text,
+        outcome => return outcome,
+    };
+    let slow = Outcome::Wrong(Box::new(Wrong { property: Property::SlowConvergence, text }));
+    slow.or_worse(settle(world, bound(world) * (STUCK_FACTOR - 1)))
 }
 
 /// How long the membership contract lets a restarted daemon withhold quorum while a node is absent. The previous daemon

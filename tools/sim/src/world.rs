@@ -802,7 +802,7 @@ impl World {
             }
             Output::Disconnect { client, reason } => {
                 let program = self.clients[number(client) as usize].program.map(|index| self.workload.evict(index));
-                flow::check_disconnect(program, &self.options.readers, self.now, &reason)
+                flow::check_disconnect(program, host, &self.options.readers, self.now, &reason)
             }
             Output::Sentinel(orders) => {
                 host.daemon.as_mut().expect("the daemon must be running").sentinel.orders = *orders;

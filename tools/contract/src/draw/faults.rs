@@ -106,7 +106,8 @@ impl Script {
         let action = if self.rng.one_in(4) { cut } else { Action::Stop(node) };
         self.at(0, action);
         match action {
-            Action::Stop(_) => 5000,
+            // After the longer wait, the next fault is the only one, and has the promises for one fault.
+            Action::Stop(_) => self.rng.pick(&[SETTLING, self.cluster.failure().as_millis() as u64 + SETTLING]),
             _ => self.cluster.failure().max(self.cluster.corosync_timeout()).as_millis() as u64 + 5000,
         }
     }
@@ -125,7 +126,8 @@ impl Script {
     fn impairment(&mut self, (one, other): (Nodes, Nodes)) -> Action {
         let both = Paths::between(one, other);
         let paths = self.rng.pick(&[both, both, Paths::one_way(one, other), Paths::one_way(other, one)]);
-        let percents: &[u8] = if self.rng.one_in(8) { &[95, 80, 50] } else { &[100, 100, 100, 100, 20, 20, 10] };
+        let percents: &[u8] =
+            if self.rng.one_in(8) { &[95, 80, 50] } else { &[100, 100, 100, 100, 100, 20, 20, 10, 5] };
         Action::Loss(self.rng.pick(percents), paths)
     }
 
@@ -140,7 +142,7 @@ impl Script {
             0..=3 => return self.changing(start, sides),
             4..=6 => (cut, long, 1),
             7..=9 => (impairment, long + self.timeout, 1),
-            16 => (Action::Loss(20, Paths::between(self.hosts(), self.hosts())), long, 1),
+            16 => (Action::Loss(self.rng.pick(&[20, 20, 5]), Paths::between(self.hosts(), self.hosts())), long, 1),
             10 | 17 => (outage, self.rng.pick(&[short, long]), self.rng.between(1, 2)),
             11 => (cut, self.timeout + 2000, self.rng.between(2, 4)),
             12 => (impairment, short, self.rng.between(1, 6)),

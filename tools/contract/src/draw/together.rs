@@ -39,7 +39,14 @@ pub fn draw(seed: u64) -> Scenario {
         }
         _ => outage(rng, &cluster, &order, end),
     };
-    steps.extend(stopped.map(|node| Step { at: Duration::ZERO, action: Action::Stop(node) }));
+    if let Some(node) = stopped {
+        // After the longer wait, the cause is the only fault, and has the promises for one fault.
+        let wait = rng.pick(&[Duration::ZERO, failure]);
+        for step in &mut steps {
+            step.at += wait;
+        }
+        steps.push(Step { at: Duration::ZERO, action: Action::Stop(node) });
+    }
     let last = steps.iter().map(|step| step.at).fold(end, Duration::max);
     Scenario::new(cluster, steps, last + AFTERMATH)
 }

@@ -1,5 +1,5 @@
-//! The property "return": on a LAN, a node that has two-way contact with all members is back within 3 s. A node that
-//! has used up a stall budget may be kept out until it has had contact for 15 s.
+//! The property "return": on a LAN, a node that has two-way contact with all members is back within 5 s, and is measured
+//! against 3 s. A node that has used up a stall budget may be kept out until it has had contact for 15 s.
 //!
 //! Two further checks also apply outside the fault model: an operator's override acts at once, and no node is kept
 //! waiting if the ring is about to need its vote.
@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::budget::has_used_up_budget;
-use crate::exceptions::{arbiter_wait, is_removed_again, promises_end, stalled_host_wait};
+use crate::exceptions::{arbiter_wait, is_removed_again, promises_end};
 use crate::history::View;
 use crate::model::{check_paths, Outside, MOST_LOSS};
 use crate::nodes::Nodes;
@@ -27,7 +27,7 @@ fn check_final_quorum(run: &Run<'_>, node: usize) -> Option<String> {
     let ring = run.view_at(node, end).filter(|view| !view.quorate && options.flags().next().is_none())?;
     let has_votes = |state: &State| state.has_quorum(ring.members, false) && state.in_contact(ring.members);
     let since = run.conditions.spans(ring.at..end, has_votes).pop().filter(|span| span.end == end)?.start;
-    let due = since.max(promises_end(run, ring.members, since)) + run.bounds(end).back();
+    let due = since.max(promises_end(run, ring.members, since)) + run.return_time(end);
     (due < end).then(|| format!("the ring {} has had the votes since {}, but no quorum", ring.members, seconds(since)))
 }
 
@@ -103,7 +103,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
             }
             continue;
         };
-        let wait = promise_wait(run, ring, node, period).max(stalled_host_wait(run, ring, node, period));
+        let wait = promise_wait(run, ring, node, period);
         let contact = length(period).saturating_sub(wait);
         undisturbed += contact;
         total += contact;
@@ -115,13 +115,14 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
             has_used_up_budget(run, node, period.start) || is_quorate && has_used_up_budget(run, member, period.start)
         };
         let bounds = run.bounds(period.start);
-        let has_waited = total > bounds.longest_wait() || undisturbed > bounds.back() && !may_wait();
+        let return_time = run.return_time(period.start);
+        let has_waited = total > bounds.longest_wait() || undisturbed > return_time && !may_wait();
         // After a second removal the wait follows libknet's, which is far below this bound.
         let is_excused =
             || total <= bounds.longest_wait() + bounds.stall_limit && is_removed_again(run, node, period.start);
-        let is_late = inquorate_time > bounds.back() || has_waited && !is_excused();
+        let is_late = inquorate_time > return_time || has_waited && !is_excused();
         let device = || arbiter_wait(run, node, period).max(arbiter_wait(run, member, period));
-        if is_late && total > bounds.back() + device() {
+        if is_late && total > return_time + device() {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
                 ring.members,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::budget::has_used_up_budget;
 use crate::bounds::{Bounds, Cause};
-use crate::exceptions::{device_wait, hang_counts_as_silence, outages_during_a_change, yields_to_a_silent_node};
+use crate::exceptions::{device_wait, hang_counts_as_silence, yields_to_a_silent_node};
 use crate::history::View;
 use crate::incident::{Group, Incident};
 use crate::model::{Episode, Hit, MOST_LOSS};
@@ -29,10 +29,10 @@ pub fn check(run: &Run<'_>, episodes: &[Episode]) -> Vec<Violation> {
         let incident = incident(run, episode, episode.period.start..*next);
         found.extend(incident.check(run.history));
         let text = check_removals(run, episode, &incident);
-        found.extend(text.map(|text| Violation { property: Property::Tolerance, text }));
+        found.extend(text.map(|text| Violation { property: Property::Tolerance, severity: run.severity, text }));
     }
     let crash = run.scenario.steps().iter().find_map(|step| check_crash(run, step));
-    found.extend(crash.map(|text| Violation { property: Property::Crash, text }));
+    found.extend(crash.map(|text| Violation { property: Property::Crash, severity: run.severity, text }));
     found
 }
 
@@ -56,17 +56,16 @@ fn incident(run: &Run<'_>, episode: &Episode, period: Period) -> Incident {
     spared.retain(|groups| !is_heavy || groups[0].has_votes);
     let has_hang = states.iter().any(|state| state.frozen().iter().any(|node| state.health(node) == Health::Hung));
     let bounds = run.longest_bounds(&period);
-    let gap = match is_heavy {
-        true => bounds.gap_under_heavy_loss(),
-        false => bounds.gap(if has_hang { Cause::Hang } else { Cause::Silence }),
-    };
+    let cause = if has_hang { Cause::Hang } else { Cause::Silence };
+    let gap = if is_heavy { bounds.gap_under_heavy_loss() } else { bounds.gap(cause) };
     Incident {
         all: group(present),
         tolerated: if is_heavy { period.start } else { first_timeout(run, &period, present) },
         spared,
         senders: present,
         gap: gap + device_wait(run),
-        new_gaps: outages_during_a_change(run, &period),
+        longest_gap: bounds.longest_gap(cause) + device_wait(run),
+        severity: run.severity,
         period,
     }
 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::bounds::{AT_ONCE, ONE_SPLIT};
-use crate::exceptions::{either_end, is_interrupted_ring, parting_keeps_quorum};
+use crate::exceptions::either_end;
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Period, Run};
 use crate::state::{Path, State};
@@ -18,9 +18,7 @@ pub fn check(run: &Run<'_>, outages: &[Period]) -> Option<String> {
         let (at, node) = departures.find(|(at, node)| {
             are_on_one_side(run, witness, *node, *at)
                 && !has_restarted(run, witness, *node, *at)
-                && !is_interrupted_ring(run, witness, *node, *at)
                 && !outages.iter().any(|outage| outage.contains(at))
-                && !parting_keeps_quorum(run, Nodes::from_iter([witness, *node]), *at)
         })?;
         Some(format!("node {witness} sees node {node} leave at {}, although both are in one partition", seconds(*at)))
     })

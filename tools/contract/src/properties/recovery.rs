@@ -76,7 +76,7 @@ fn check_first_ring(run: &Run<'_>, ring: &View, former: Nodes) -> Option<String>
     let (options, state) = (run.cluster.quorum, run.conditions.at(contact));
     let waits_for_all = (options.wait_for_all || options.two_node) && members != state.cluster().listed();
     let could_be_quorate = options.device.is_none() && !waits_for_all && state.has_quorum(members, false);
-    let limit = contact.max(promises_end(run, members, contact)) + run.bounds(ring.at).back() + run.resolution();
+    let limit = contact.max(promises_end(run, members, contact)) + run.return_time(ring.at) + run.resolution();
     let was_out = members.iter().all(|node| run.view_at(node, contact).is_none_or(|view| !view.quorate));
     let is_late = ring.at > limit && was_out && could_be_quorate;
     is_late.then(|| format!("the ring {members} has quorum only at {at}, after contact at {}", seconds(contact)))

@@ -1,6 +1,6 @@
 //! Each exception in its named scenario, just inside and just outside its bound. *F* is 8.03 s with three nodes.
 
-use super::{time, Story};
+use super::Story;
 use crate::Property::{self, *};
 
 #[track_caller]
@@ -75,32 +75,6 @@ fn a_side_without_the_arbiter_has_its_sync_timeout() {
 }
 
 #[test]
-fn an_interrupted_ring_may_separate_two_members_once() {
-    let rejoin = |mut story: Story, at, missed_rings: u64| {
-        story.ring += 4 * missed_rings;
-        story.history.records[0].departures.push((time(at), 2));
-        story.ring(at, &[1, 2, 3], true)
-    };
-    let start = Story::named("guest-restarts-in-the-commit").ring(0.1, &[1, 2], true);
-    let once = rejoin(start.clone(), 2.5, 1);
-    assert_eq!(once.violated(), []);
-    let mut repeated = start.clone();
-    for record in &mut repeated.history.records[..2] {
-        record.views.push(crate::View { at: time(2.4), ..*record.views.last().expect("a view") });
-    }
-    assert_eq!(rejoin(repeated, 2.5, 1).violated(), []);
-    assert_eq!([rejoin(once, 3.0, 1).violated(), rejoin(start, 2.5, 0).violated()], [[GroupsStayTogether]; 2]);
-}
-
-#[test]
-fn a_group_may_part_only_if_that_gives_it_quorum() {
-    let start =
-        Story::named("only-a-parted-group-has-quorum").guarded().ring(0.1, &[1, 2, 3], true).ring(30.1, &[2, 3], false);
-    let parted = |quorate| start.clone().ring(33.0, &[3], false).ring(33.0, &[1, 2], quorate).violated();
-    assert_eq!([parted(true), parted(false)], [vec![], vec![Return, GroupsStayTogether]]);
-}
-
-#[test]
 fn only_an_override_that_lowers_the_votes_allows_two_quorate_sides() {
     assert_bound(OneQuorateSide, [1.0, 3.0], |votes| {
         let story = Story::of(&format!("nodes 3; at 0: cut 3 - *; at 20: expected_votes {votes} on 3; end at 30"));
@@ -152,41 +126,6 @@ fn a_removed_node_is_out_even_while_it_reports_a_stale_quorum() {
     let is_late =
         |at: f64| start.clone().ring(22.0, &[2], false).ring(at, &[1, 2, 3], true).beside(&corosync).contains(&Return);
     assert_eq!([32.9, 45.0].map(is_late), [false, true]);
-}
-
-#[test]
-fn nodes_without_quorum_may_stay_apart_only_while_the_ring_that_they_wait_for_is_stalled() {
-    let start = Story::named("candidates-wait-for-a-stalled-ring").guarded().ring(0.1, &[1, 2, 3], true);
-    let started = start.ring(5.0, &[4], false).ring(5.0, &[5], false);
-    let is_late = |stall_end, merged| {
-        let story = started.clone().stall(3.0, stall_end).ring(merged, &[4, 5], false);
-        story.violated().contains(&Return)
-    };
-    assert_eq!([7.9, 8.1].map(|merged| is_late(4.0, merged)), [false, true], "the stall is over at their start");
-    assert_eq!([14.9, 15.1].map(|merged| is_late(12.0, merged)), [false, true]);
-    assert_eq!([18.8, 19.0].map(|merged| is_late(24.0, merged)), [false, true], "a gap may last 12.89 s");
-}
-
-/// Node 1 reaches node 5 from second 16 on.
-#[test]
-fn a_lost_member_may_stay_apart_from_a_node_whose_vote_the_stalled_rest_needs() {
-    let start = Story::named("lost-member-reaches-the-guest-of-a-rescue").guarded().ring(0.1, &[1, 2, 3, 4], true);
-    let lost = start.ring(2.0, &[5], false).ring(14.8, &[1], false).ring(14.8, &[2], false);
-    let is_late = |stall_end| {
-        let story = lost.clone().stall(8.0, stall_end).ring(21.0, &[3, 4, 5], true).ring(21.0, &[1, 2], false);
-        story.violated().contains(&Return)
-    };
-    assert_eq!([21.0, 16.0].map(is_late), [false, true]);
-}
-
-/// The second outage begins at 10.6 s, and the bound is 13.69 s.
-#[test]
-fn an_outage_during_a_membership_change_has_a_gap_of_its_own() {
-    let start = Story::named("short-repair-advances-a-change").ring(0.1, &[1, 3, 4, 5], true);
-    let has_long_gap = |story: &Story, end| story.clone().stall(5.0, end).violated().contains(&BoundedGap);
-    assert_eq!([24.25, 24.5].map(|end| has_long_gap(&start, end)), [false, true]);
-    let earlier = Story::of("nodes 5; at 4: stop 5; at 5: cut 3 - * for 5.3; at 10.6: cut 3 - * for 20; end at 36");
-    assert!(has_long_gap(&earlier.ring(4.1, &[1, 2, 3, 4], true), 24.25), "that change was complete");
 }
 
 /// Nodes 1 and 2 pause together, and node 3 goes on alone. Node 2 then forms a quorate ring with node 3.

@@ -7,6 +7,7 @@ mod frontier;
 mod model;
 mod properties;
 mod searches;
+mod tiers;
 mod wire;
 
 use std::time::Duration;

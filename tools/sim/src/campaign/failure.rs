@@ -2,20 +2,10 @@
 
 use std::fmt;
 
-use evensong_contract::{place, Outside, Property as ContractProperty, Scenario, Violation};
+use evensong_contract::{Severity, Violation};
 use serde::{Deserialize, Serialize};
 
-use crate::check::Property;
 use crate::run::Outcome;
-
-/// What a failure means for the campaign.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Severity {
-    /// A promise is broken, which fails the campaign.
-    BrokenPromise,
-    /// A check has failed that guards a gain, but no promise.
-    NoPromise,
-}
 
 /// A seed that has failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,48 +22,19 @@ pub struct Failure {
 impl Failure {
     /// The failure of a profile's run, if it has one.
     pub fn of_run(outcome: &Outcome, arguments: String) -> Option<Failure> {
-        let (severity, kind, text) = match outcome {
+        let (kind, text) = match outcome {
             Outcome::Ok => return None,
-            Outcome::Wrong(wrong) => (severity_of(wrong.property), format!("{:?}", wrong.property), &wrong.text),
-            Outcome::Stuck(text) => (Severity::BrokenPromise, "Stuck".to_owned(), text),
-            Outcome::Crash(text) => (Severity::BrokenPromise, "Crash".to_owned(), text),
+            Outcome::Wrong(wrong) => (wrong.property.to_string(), &wrong.text),
+            Outcome::Stuck(text) => ("Stuck".to_owned(), text),
+            Outcome::Crash(text) => ("Crash".to_owned(), text),
         };
-        Some(Failure { severity, kind, text: text.clone(), arguments })
+        Some(Failure { severity: outcome.severity()?, kind, text: text.clone(), arguments })
     }
 
     /// The most severe of a scenario's violations, if it has any.
-    pub fn of_scenario(scenario: &Scenario, violations: &[Violation], arguments: String) -> Option<Failure> {
-        let placement = place(scenario);
-        let severity = |violation: &Violation| severity_in_contract(violation.property, placement);
-        let violation = violations.iter().min_by_key(|violation| severity(violation))?;
-        let kind = violation.property.to_string();
-        Some(Failure { severity: severity(violation), kind, text: violation.text.clone(), arguments })
-    }
-}
-
-/// An invariant counts as a promise unless it is listed here, so that a new one fails the campaign by default.
-fn severity_of(property: Property) -> Severity {
-    match property {
-        Property::Promptness | Property::LinkState | Property::PathMtu | Property::Starvation => Severity::NoPromise,
-        _ => Severity::BrokenPromise,
-    }
-}
-
-/// Times and members are promised only inside the fault model, and one quorate side only with fast membership.
-fn severity_in_contract(property: ContractProperty, placement: Result<(), Outside>) -> Severity {
-    use ContractProperty::*;
-    let is_promised = match property {
-        Invariant | Convergence => true,
-        OneQuorateSide => placement != Err(Outside::Classic),
-        Crash | BoundedGap | Tolerance | Return | JoinCostsNothing | GroupsStayTogether | RecoveryTogether => {
-            placement.is_ok()
-        }
-        NoNeedlessLoss | StallBudget | LongerTimeouts | Expectation | Reference => false,
-    };
-    if is_promised {
-        Severity::BrokenPromise
-    } else {
-        Severity::NoPromise
+    pub fn of_scenario(violations: &[Violation], arguments: String) -> Option<Failure> {
+        let Violation { property, severity, text } = violations.iter().min_by_key(|violation| violation.severity)?;
+        Some(Failure { severity: *severity, kind: property.to_string(), text: text.clone(), arguments })
     }
 }
 
@@ -81,6 +42,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let label = match self.severity {
             Severity::BrokenPromise => "BROKEN",
+            Severity::Miss => "miss",
             Severity::NoPromise => "no promise",
         };
         write!(out, "{label}: {}: {} [evensong-sim {}]", self.kind, self.text, self.arguments)
@@ -90,7 +52,7 @@ impl fmt::Display for Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::Wrong;
+    use crate::check::{Property, Wrong};
 
     #[test]
     fn a_late_message_is_counted_apart_from_a_wrong_order_a_livelock_and_a_panic() {
@@ -104,18 +66,11 @@ mod tests {
     }
 
     #[test]
-    fn outside_the_model_a_long_gap_breaks_no_promise_and_hides_none() {
-        let judge = |loss: u8, properties: &[ContractProperty]| {
-            let scenario =
-                evensong_contract::parse(&format!("nodes 3\nat 0: lose {loss}% 1 - *\nend at 9")).expect("valid");
-            let violations = properties.iter().map(|property| Violation { property: *property, text: String::new() });
-            let failure =
-                Failure::of_scenario(&scenario, &Vec::from_iter(violations), String::new()).expect("a failure");
-            (failure.severity, failure.kind)
-        };
-        let (gap, sides) = (ContractProperty::BoundedGap, ContractProperty::OneQuorateSide);
-        assert_eq!(judge(20, &[gap]), (Severity::BrokenPromise, "bounded-gap".to_owned()));
-        assert_eq!(judge(60, &[gap]), (Severity::NoPromise, "bounded-gap".to_owned()));
-        assert_eq!(judge(60, &[gap, sides]), (Severity::BrokenPromise, "one-quorate-side".to_owned()));
+    fn a_miss_hides_no_broken_promise() {
+        use evensong_contract::Property::{BoundedGap, OneQuorateSide};
+        let found = [(BoundedGap, Severity::Miss), (OneQuorateSide, Severity::BrokenPromise)];
+        let violations = found.map(|(property, severity)| Violation { property, severity, text: String::new() });
+        let failure = Failure::of_scenario(&violations, String::new()).expect("a failure");
+        assert_eq!((failure.severity, failure.kind.as_str()), (Severity::BrokenPromise, "one-quorate-side"));
     }
 }

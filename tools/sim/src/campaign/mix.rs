@@ -1,14 +1,16 @@
 //! Which profile or search a seed of a campaign belongs to, and how that seed is played.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use evensong_contract::{Engine, Search};
+use evensong_contract::{Engine, Repeats, Scenario, Search};
 
 use super::failure::Failure;
 use crate::contract::suite;
 use crate::knet::{over_knet, overloaded_by_corosync, KnetOptions};
 use crate::options::{Options, Profile};
+use crate::reached::Reached;
 use crate::run::{self, Outcome};
 
 /// A source of runs.
@@ -23,14 +25,15 @@ enum Source {
 /// Each source with its share of `CYCLE` consecutive seeds. The shares favour the runs that have the most membership
 /// changes for their CPU time: a seed with heavy load takes as long as ten others. The profiles `storm` and `large` take
 /// hundreds of times as long, and are left to `make soak`.
-const SHARES: [(Source, u64); 21] = [
+const SHARES: [(Source, u64); 22] = [
+    (Source::Profile(Profile::Hard), 200),
     (Source::Profile(Profile::Distant), 200),
-    (Source::Profile(Profile::Failover), 280),
-    (Source::Profile(Profile::Membership), 70),
-    (Source::Profile(Profile::Links), 50),
-    (Source::Profile(Profile::Mixed), 40),
-    (Source::Profile(Profile::Hostile), 30),
-    (Source::Profile(Profile::Relay), 15),
+    (Source::Profile(Profile::Failover), 190),
+    (Source::Profile(Profile::Membership), 40),
+    (Source::Profile(Profile::Links), 35),
+    (Source::Profile(Profile::Mixed), 30),
+    (Source::Profile(Profile::Hostile), 20),
+    (Source::Profile(Profile::Relay), 10),
     (Source::Profile(Profile::Saf), 5),
     (Source::Profile(Profile::Plain), 1),
     (Source::Profile(Profile::Congestion), 1),
@@ -39,14 +42,14 @@ const SHARES: [(Source, u64); 21] = [
     (Source::OverKnet(Profile::Congestion), 1),
     (Source::OverKnet(Profile::Readers), 1),
     (Source::OverKnet(Profile::ReaderFaults), 1),
-    (Source::Search(Search::Together), 140),
-    (Source::Search(Search::Faults), 120),
-    (Source::Search(Search::Operator), 30),
-    (Source::Search(Search::Network), 7),
-    (Source::Search(Search::Slow), 4),
+    (Source::Search(Search::Together), 120),
+    (Source::Search(Search::Faults), 110),
+    (Source::Search(Search::Operator), 22),
+    (Source::Search(Search::Network), 6),
+    (Source::Search(Search::Slow), 3),
     (Source::Search(Search::Longer), 2),
 ];
-const CYCLE: u64 = 1000;
+pub const CYCLE: u64 = 1000;
 /// Consecutive seeds are this far apart in the cycle, so that a short campaign meets all common sources. It has no
 /// common divisor with `CYCLE`.
 const STRIDE: u64 = 617;
@@ -56,6 +59,7 @@ const STRIDE: u64 = 617;
 pub struct Played {
     /// The simulated time.
     pub time: Duration,
+    pub reached: Reached,
     pub failure: Option<Failure>,
 }
 
@@ -74,7 +78,8 @@ fn source_of(seed: u64) -> Source {
 pub fn play(seed: u64) -> Played {
     std::panic::catch_unwind(|| play_source(seed)).unwrap_or_else(|_| {
         let arguments = format!("campaign --seed {seed} --seeds 1");
-        Played { time: Duration::ZERO, failure: Failure::of_run(&Outcome::Crash(run::last_panic()), arguments) }
+        let failure = Failure::of_run(&Outcome::Crash(run::last_panic()), arguments);
+        Played { time: Duration::ZERO, reached: Reached::default(), failure }
     })
 }
 
@@ -94,18 +99,26 @@ fn play_profile(options: Options, flags: &str) -> Played {
     let report = run::run(options.clone(), 0);
     let time = Duration::from_nanos(report.time);
     if overloaded_by_corosync(&options, &report.outcome) {
-        return Played { time, failure: None };
+        return Played { time, reached: report.reached, failure: None };
     }
     let profile = options.profile.to_possible_value().expect("every profile has a name");
     let arguments = format!("--profile {} --seed {}{flags}", profile.get_name(), options.seed);
-    Played { time, failure: Failure::of_run(&report.outcome, arguments) }
+    Played { time, reached: report.reached, failure: Failure::of_run(&report.outcome, arguments) }
 }
 
 fn play_search(seed: u64, search: Search) -> Played {
     let (scenario, player) = suite::drawn(search, seed);
-    let violations = suite::check_drawn(search, Engine::Evensong, &scenario, player);
+    let reached = Cell::new(Reached::default());
+    let play = |scenario: &Scenario, engine: Engine, number: u32| {
+        let (history, states) = player.play_with_reach(scenario, engine, number);
+        if engine == Engine::Evensong && number == 0 {
+            reached.set(states);
+        }
+        history
+    };
+    let violations = search.judge(&scenario, Engine::Evensong, Repeats::SIMULATOR, play);
     let arguments = format!("contract search --kind {search} --seed {seed}");
-    Played { time: scenario.end(), failure: Failure::of_scenario(&scenario, &violations, arguments) }
+    Played { time: scenario.end(), reached: reached.get(), failure: Failure::of_scenario(&violations, arguments) }
 }
 
 #[cfg(test)]
@@ -123,7 +136,8 @@ mod tests {
     }
 
     #[test]
-    fn a_fifth_of_the_seeds_have_long_rotations_and_every_search_is_played() {
+    fn a_fifth_of_the_seeds_aim_at_hard_states_a_fifth_have_long_rotations_and_every_search_is_played() {
+        assert!(SHARES.contains(&(Source::Profile(Profile::Hard), CYCLE / 5)));
         assert!(SHARES.contains(&(Source::Profile(Profile::Distant), CYCLE / 5)));
         for search in Search::ALL {
             assert!(SHARES.iter().any(|(source, _)| *source == Source::Search(search)), "{search}");

@@ -1,11 +1,13 @@
 //! A *campaign* plays seeds that no gate has played before, to find the faults that fixed seeds miss.
 //!
 //! Each seed belongs to one profile or search (`mix`). The results are added up in a `Tally`, which is saved regularly,
-//! so that an interrupted campaign can continue. Only a broken promise of `docs/concepts/GUARANTEES.md` fails the
-//! campaign. The failures of other checks are listed apart (`failure`).
+//! so that an interrupted campaign can continue. A campaign fails if a seed breaks a promise of
+//! `docs/concepts/GUARANTEES.md`, if the measured tier is clearly worse than its baseline (`rates`), or if no seed has
+//! reached one of the hard states. The failures of other checks are only listed (`failure`).
 
 mod failure;
 mod mix;
+mod rates;
 mod tally;
 
 use std::ops::ControlFlow;
@@ -14,7 +16,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use evensong_contract::parallel::{cores, in_order};
 
-use self::tally::Tally;
+use self::rates::Rates;
+use self::tally::{Report, Tally};
 
 /// How often the tally is saved. An interruption repeats at most this much work.
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -37,19 +40,26 @@ pub struct Campaign {
     /// Save the progress in this file, and continue the unfinished campaign that the same program has saved there.
     #[arg(long)]
     state: Option<PathBuf>,
+    /// Write the rates of the measured tier to this file, in the form of tools/sim/baseline/rates.json.
+    #[arg(long)]
+    save_rates: Option<PathBuf>,
 }
 
 impl Campaign {
-    /// Plays the campaign and prints its result. Returns whether all promises have held, or an error if the progress
+    /// Plays the campaign and prints its result. Returns whether it has passed, or an error if the progress
     /// cannot be read or saved.
     pub fn run(&self) -> Result<bool, String> {
         let mut tally = self.begin()?;
         self.save(&tally)?;
         self.play(&mut tally)?;
         tally.finish();
-        print!("{tally}");
+        let baseline = Rates::baseline();
+        print!("{}", Report { tally: &tally, baseline: &baseline });
         self.save(&tally)?;
-        Ok(tally.broken_promises() == 0)
+        if let Some(file) = &self.save_rates {
+            tally.rates().save(file)?;
+        }
+        Ok(tally.objections(&baseline).is_empty())
     }
 
     /// Returns the saved tally if its campaign can continue, and otherwise an empty one.

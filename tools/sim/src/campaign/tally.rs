@@ -5,13 +5,19 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
+use evensong_contract::Severity;
 use serde::{Deserialize, Serialize};
 
-use super::failure::{Failure, Severity};
-use super::mix::Played;
+use super::failure::Failure;
+use super::mix::{Played, CYCLE};
+use super::rates::Rates;
+use crate::reached::Reached;
 
 /// At most this many failures of each kind are kept. The others are only counted.
 const EXAMPLES_MAX: usize = 20;
+/// A campaign of this many seeds is *full*: it has played a thousand seeds that aim at the hard states, and must have
+/// reached each of them.
+const FULL: u64 = 5 * CYCLE;
 
 /// The failures of one kind and severity.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +38,8 @@ pub struct Tally {
     /// The real time that they took.
     elapsed: Duration,
     simulated: Duration,
+    /// For each hard state, the number of seeds that have reached it.
+    reaching: Reached,
     groups: Vec<Group>,
     is_finished: bool,
 }
@@ -74,6 +82,7 @@ impl Tally {
         self.seeds += 1;
         self.elapsed = elapsed;
         self.simulated += played.time;
+        self.reaching.add(played.reached.once());
         if let Some(failure) = played.failure {
             let group = self.group_of(&failure);
             group.count += 1;
@@ -112,9 +121,30 @@ impl Tally {
         self.elapsed
     }
 
-    /// The number of seeds that have broken a promise.
-    pub fn broken_promises(&self) -> u64 {
-        self.count(Severity::BrokenPromise)
+    /// The misses of the measured tier.
+    pub fn rates(&self) -> Rates {
+        let misses = self.groups.iter().filter(|group| group.severity == Severity::Miss);
+        let misses = misses.map(|group| (group.kind.clone(), group.count)).collect();
+        Rates { first_seed: self.first_seed, seeds: self.seeds, misses }
+    }
+
+    /// The reasons for which the campaign has failed.
+    pub fn objections(&self, baseline: &Rates) -> Vec<String> {
+        let mut objections = Vec::new();
+        if self.count(Severity::BrokenPromise) > 0 {
+            objections.push("a promise is broken".to_owned());
+        }
+        for row in self.rates().compare(baseline) {
+            if row.is_clearly_worse {
+                objections.push(format!("the rate of misses ({}) is clearly above the baseline's", row.kind));
+            }
+        }
+        for (state, seeds) in self.reaching.iter() {
+            if seeds == 0 && self.seeds >= FULL {
+                objections.push(format!("no seed has reached the state \"{state}\""));
+            }
+        }
+        objections
     }
 
     fn count(&self, severity: Severity) -> u64 {
@@ -124,31 +154,54 @@ impl Tally {
     /// One line with the totals.
     pub fn summary(&self) -> String {
         format!(
-            "{} seeds from {}, {:.1} simulated hours in {} s: {} broke a promise, and {} failed another check",
+            "{} seeds from {}, {:.1} simulated hours in {} s: {} broke a promise, {} missed a measured bound, \
+             and {} failed another check",
             self.seeds,
             self.first_seed,
             self.simulated.as_secs_f64() / 3600.0,
             self.elapsed.as_secs(),
-            self.broken_promises(),
+            self.count(Severity::BrokenPromise),
+            self.count(Severity::Miss),
             self.count(Severity::NoPromise)
         )
     }
 }
 
 /// The report at the end of a campaign.
-impl fmt::Display for Tally {
+pub struct Report<'a> {
+    pub tally: &'a Tally,
+    pub baseline: &'a Rates,
+}
+
+impl fmt::Display for Report<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for group in &self.groups {
-            let meaning = match group.severity {
-                Severity::BrokenPromise => "a broken promise",
-                Severity::NoPromise => "no promise",
-            };
-            writeln!(out, "\n{} ({meaning}): {} of {} seeds", group.kind, group.count, self.seeds)?;
+        let Report { tally, baseline } = self;
+        for group in &tally.groups {
+            writeln!(out, "\n{} ({}): {} of {} seeds", group.kind, group.severity, group.count, tally.seeds)?;
             for failure in &group.examples {
                 writeln!(out, "    make sim SIM_ARGS='{}'", failure.arguments)?;
             }
         }
-        writeln!(out, "\n{}", self.summary())
+
+        writeln!(out, "\nSeeds that reached each hard state:")?;
+        for (state, seeds) in tally.reaching.iter() {
+            writeln!(out, "    {state}: {seeds}")?;
+        }
+
+        writeln!(
+            out,
+            "\nMisses in these {} seeds, and in {} seeds on the core of 0.7.0:",
+            tally.seeds, baseline.seeds
+        )?;
+        for row in tally.rates().compare(baseline) {
+            writeln!(out, "    {}: {} and {}", row.kind, row.count, row.baseline)?;
+        }
+
+        writeln!(out, "\n{}", tally.summary())?;
+        for objection in tally.objections(baseline) {
+            writeln!(out, "FAILED: {objection}")?;
+        }
+        Ok(())
     }
 }
 
@@ -156,28 +209,71 @@ impl fmt::Display for Tally {
 mod tests {
     use super::*;
 
+    /// A campaign whose first seeds have these failures, and of which no seed reaches a hard state.
+    fn campaign(seeds: u64, failures: &[(Severity, &str)]) -> Tally {
+        let mut tally = Tally::new(1, 70);
+        for number in 0..seeds {
+            let failure = failures.get(number as usize).map(|(severity, kind)| Failure {
+                severity: *severity,
+                kind: (*kind).to_owned(),
+                text: String::new(),
+                arguments: format!("--seed {}", 70 + number),
+            });
+            let played = Played { time: Duration::from_secs(1800), reached: Reached::default(), failure };
+            tally.add(played, Duration::from_secs(3));
+        }
+        tally
+    }
+
+    fn baseline() -> Rates {
+        Rates { first_seed: 1, seeds: 1000, misses: [("return".to_owned(), 2)].into() }
+    }
+
     #[test]
     fn the_report_groups_failures_by_kind_with_broken_promises_first() {
-        let mut tally = Tally::new(1, 70);
-        let failures =
-            [(Severity::NoPromise, "PathMtu"), (Severity::BrokenPromise, "Stuck"), (Severity::BrokenPromise, "Stuck")];
-        for (seed, (severity, kind)) in (70..).zip(failures) {
-            let failure =
-                Failure { severity, kind: kind.to_owned(), text: String::new(), arguments: format!("--seed {seed}") };
-            tally.add(Played { time: Duration::from_secs(1800), failure: Some(failure) }, Duration::from_secs(2));
-        }
-        tally.add(Played { time: Duration::from_secs(1800), failure: None }, Duration::from_secs(3));
-        let expected = "
+        let stuck = (Severity::BrokenPromise, "Stuck");
+        let tally = campaign(4, &[(Severity::NoPromise, "PathMtu"), stuck, stuck, (Severity::Miss, "return")]);
+        let report = Report { tally: &tally, baseline: &baseline() }.to_string();
+        let start = "
 Stuck (a broken promise): 2 of 4 seeds
     make sim SIM_ARGS='--seed 71'
     make sim SIM_ARGS='--seed 72'
 
+return (a measured miss): 1 of 4 seeds
+    make sim SIM_ARGS='--seed 73'
+
 PathMtu (no promise): 1 of 4 seeds
     make sim SIM_ARGS='--seed 70'
 
-4 seeds from 70, 2.0 simulated hours in 3 s: 2 broke a promise, and 1 failed another check
+Seeds that reached each hard state:
+    gather: 0
 ";
-        assert_eq!(tally.to_string(), expected);
+        let end = "
+Misses in these 4 seeds, and in 1000 seeds on the core of 0.7.0:
+    return: 1 and 2
+    all kinds: 1 and 2
+
+4 seeds from 70, 2.0 simulated hours in 3 s: 2 broke a promise, 1 missed a measured bound, and 1 failed another check
+FAILED: a promise is broken
+";
+        assert!(report.starts_with(start) && report.ends_with(end), "{report}");
+    }
+
+    #[test]
+    fn misses_fail_a_campaign_only_by_their_rate_and_other_checks_never() {
+        let passes = |failure, count| campaign(1000, &vec![failure; count]).objections(&baseline()).is_empty();
+        assert!(passes((Severity::Miss, "return"), 5));
+        assert!(!passes((Severity::Miss, "return"), 50));
+        assert!(passes((Severity::NoPromise, "PathMtu"), 50));
+        assert!(!passes((Severity::BrokenPromise, "Stuck"), 1));
+    }
+
+    #[test]
+    fn only_a_full_campaign_must_reach_every_hard_state() {
+        assert!(campaign(FULL - 1, &[]).objections(&baseline()).is_empty());
+        assert!(campaign(FULL, &[])
+            .objections(&baseline())
+            .contains(&"no seed has reached the state \"commit\"".to_owned()));
     }
 
     #[test]

@@ -11,6 +11,7 @@ use evensong_core::submit::Wait;
 
 use super::{wrong, Checked, Property};
 use crate::clients::State;
+use crate::host::Host;
 use crate::options::Options;
 use crate::workload::Program;
 use crate::world::World;
@@ -130,7 +131,7 @@ impl Watch {
             self.excused = world.now;
         }
         if sender.wait == Some(Wait::Blocked) && world.now - self.over_limit_at > progress_timeout {
-            return wrong(Property::Backpressure, format!("{sender} is blocked, but no reader is over its limit"));
+            return wrong(Property::LateRelease, format!("{sender} is blocked, but no reader is over its limit"));
         }
         let since = self.excused.max(sender.returned_at);
         // A stalled reader may block the sender for the reader timeout. The messages that announce and release the hold
@@ -224,7 +225,9 @@ fn check_backlog(world: &World, reader: &Program) -> Checked {
     let (foreign, own) = (reader.stats.peak_backlog, reader.unread.level().own);
     if capable(reader) && (foreign > limit || own > hard + slack) {
         let text = format!("{reader} has a backlog of {foreign} bytes from others (limit {limit}) and {own} own bytes");
-        return wrong(Property::BoundedBacklog, text);
+        // Only the hard limit is promised.
+        let is_bounded = foreign <= hard + 2 * slack && own <= hard + slack;
+        return wrong(if is_bounded { Property::SoftLimit } else { Property::BoundedBacklog }, text);
     }
     Ok(())
 }
@@ -236,7 +239,13 @@ pub fn blocking_backlog(limits: &ReaderLimits) -> u64 {
 
 /// Checks that a node had reason to disconnect a client. Clients outside the workload read immediately, so they must
 /// never be disconnected.
-pub fn check_disconnect(program: Option<&Program>, limits: &ReaderLimits, now: u64, reason: &str) -> Checked {
+pub fn check_disconnect(
+    program: Option<&Program>,
+    host: &Host,
+    limits: &ReaderLimits,
+    now: u64,
+    reason: &str,
+) -> Checked {
     let Some(program) = program else {
         return wrong(Property::Disconnect, format!("a client without unread events was disconnected: {reason}"));
     };
@@ -246,7 +255,10 @@ pub fn check_disconnect(program: Option<&Program>, limits: &ReaderLimits, now: u
     }
     let ms = stalled / 1_000_000;
     let text = format!("{program} was disconnected with a backlog of {backlog} bytes, stalled for {ms} ms: {reason}");
-    wrong(Property::Disconnect, text)
+    // A reader on a paused host reads nothing either, although it may catch up just before the daemon decides.
+    let was_paused = host.paused_until.is_some_and(|until| now < until + limits.timeout.0);
+    let may_have_blocked = backlog > blocking_backlog(limits);
+    wrong(if was_paused && may_have_blocked { Property::PausedReader } else { Property::Disconnect }, text)
 }
 
 /// Once every reader has caught up or is gone, no node that obeys holds may know of one. The other nodes may keep a

@@ -47,8 +47,10 @@ pub mod settle;
 pub mod token;
 
 use std::collections::HashMap;
+use std::fmt;
 use std::sync::Arc;
 
+use evensong_contract::Severity;
 use evensong_core::seq::Seq;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
@@ -93,7 +95,42 @@ pub enum Property {
     DeliveryOrder,
     SingleDelivery,
     MinorityFirst,
-    Containment,
+    /// The nodes have formed one ring, but later than the measured bound.
+    SlowConvergence,
+    /// A backlog has grown further beyond the soft limit than the messages in flight explain.
+    SoftLimit,
+    /// A sender has stayed blocked for long after the last reader has caught up.
+    LateRelease,
+    /// A reader was disconnected as its host resumed, because a part of the pause counted towards its timeout.
+    PausedReader,
+    /// A property of the membership contract, and what its violation means beside the faults of this run.
+    Contract(evensong_contract::Property, Severity),
+}
+
+impl Property {
+    /// What a violation means. An invariant counts as a promise unless it is listed here, so that a new one fails a
+    /// campaign by default.
+    pub fn severity(self) -> Severity {
+        use Property::*;
+        match self {
+            Contract(_, severity) => severity,
+            SlowConvergence => Severity::Miss,
+            Promptness | LinkState | PathMtu | Starvation | SoftLimit | LateRelease | PausedReader => {
+                Severity::NoPromise
+            }
+            _ => Severity::BrokenPromise,
+        }
+    }
+}
+
+impl fmt::Display for Property {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Property::Contract(property, _) => write!(out, "{property}"),
+            Property::SlowConvergence => out.write_str("slow-convergence"),
+            _ => write!(out, "{self:?}"),
+        }
+    }
 }
 
 /// A violation of an invariant.

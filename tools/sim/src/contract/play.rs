@@ -105,7 +105,7 @@ impl Player {
             }
             Ok(())
         }));
-        let wrong = world.wrong.map(|wrong| format!("{:?}: {}", wrong.property, wrong.text));
+        let wrong = world.wrong.map(|wrong| format!("{}: {}", wrong.property, wrong.text));
         let broken = wrong.or(played.unwrap_or_else(|_| Err(last_panic())).err());
         if broken.is_some() || apart.is_some() {
             world.trace.lines().for_each(|line| println!("{line}"));

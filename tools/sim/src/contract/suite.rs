@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use evensong_contract::parallel::{cores, in_order};
 use evensong_contract::{
-    judge, judge_reference, measure, place, summary, Engine, Repeats, Scenario, Search, Violation,
+    judge, judge_reference, measure, place, promised_part, summary, Engine, Repeats, Scenario, Search, Severity,
+    Violation,
 };
 
 use super::{explorer, Player};
@@ -22,6 +23,9 @@ pub struct Contract {
     /// Print all failed runs, and not only the first five.
     #[arg(long, global = true)]
     verbose: bool,
+    /// Only list the runs that miss a bound of the measured tier, whose rate `campaign` judges.
+    #[arg(long, global = true)]
+    allow_misses: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -122,7 +126,7 @@ fn check_both(scenario: &Scenario, player: Player) -> Vec<Violation> {
 }
 
 /// Applies the checks of a search to an engine.
-pub(crate) fn check_drawn(search: Search, engine: Engine, scenario: &Scenario, player: Player) -> Vec<Violation> {
+fn check_drawn(search: Search, engine: Engine, scenario: &Scenario, player: Player) -> Vec<Violation> {
     search.judge(scenario, engine, Repeats::SIMULATOR, |scenario, engine, number| player.play(scenario, engine, number))
 }
 
@@ -164,8 +168,14 @@ impl Contract {
             Played { number, scenario, player, search: Some(kind), violations }
         });
         let inside = seeds.iter().filter(|seed| place(&kind.draw(*seed)).is_ok()).count();
-        println!("{suite}: {inside} of {} schedules are inside the fault model", seeds.seeds);
-        self.conclude(suite, seeds.seeds as usize, &failed)
+        let is_promised =
+            |scenario: &Scenario| promised_part(scenario).is_some_and(|part| part.end() == scenario.end());
+        let promised = seeds.iter().filter(|seed| is_promised(&kind.draw(*seed))).count();
+        println!(
+            "{suite}: {inside} of {} schedules are inside the fault model, and {promised} are promised throughout",
+            seeds.seeds
+        );
+        self.conclude(suite, seeds.seeds as usize, failed)
     }
 
     fn compare(&self, seeds: &Seeds) {
@@ -196,7 +206,7 @@ impl Contract {
             let (own, others): (Vec<Played>, Vec<Played>) =
                 failed.into_iter().partition(|run| run.scenario == *scenario);
             let name = file.file_stem().unwrap_or_default().to_string_lossy();
-            passed &= self.conclude(&name, seeds.clone().count(), &own);
+            passed &= self.conclude(&name, seeds.clone().count(), own);
             failed = others;
         }
         Ok(passed)
@@ -222,15 +232,18 @@ impl Contract {
                 player,
                 search: None,
             });
-            passed &= self.conclude(&suite, count, &failed);
+            passed &= self.conclude(&suite, count, failed);
         }
         Ok(passed)
     }
 
     /// Prints the result of a suite of `count` runs, and returns whether it has passed.
-    fn conclude(&self, suite: &str, count: usize, failed: &[Played]) -> bool {
-        self.show(&format!("FAILED {suite}"), failed);
-        println!("{suite}: {count} played, {} passed", count - failed.len());
+    fn conclude(&self, suite: &str, count: usize, runs: Vec<Played>) -> bool {
+        let (missed, failed): (Vec<Played>, Vec<Played>) =
+            runs.into_iter().partition(|run| self.allow_misses && run.has_only_misses());
+        self.show(&format!("MISS {suite}"), &missed);
+        self.show(&format!("FAILED {suite}"), &failed);
+        println!("{suite}: {count} played, {} failed, {} only missed a measured bound", failed.len(), missed.len());
         failed.is_empty()
     }
 }
@@ -245,6 +258,10 @@ struct Played {
 }
 
 impl Played {
+    fn has_only_misses(&self) -> bool {
+        self.violations.iter().all(|violation| violation.severity == Severity::Miss)
+    }
+
     /// Prints it as a scenario file.
     fn print(&self, title: &str) {
         println!("\n# {title} {}", self.number);
@@ -272,6 +289,9 @@ fn play(scenario: &Scenario, search: Option<Search>, player: Player, run: u32, t
     match place(scenario) {
         Ok(()) => println!("The schedule is inside the fault model."),
         Err(why) => println!("The schedule is outside the fault model, because {why}."),
+    }
+    if let Some(part) = promised_part(scenario) {
+        println!("The promises for one fault hold until {:.3} s.", part.end().as_secs_f64());
     }
     for engine in [Engine::Evensong, Engine::Corosync] {
         println!("{engine}:");

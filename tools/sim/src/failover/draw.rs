@@ -137,7 +137,8 @@ fn draw_fault(rng: &mut Rng, bad: usize, nodes: usize, timeouts: &Timeouts) -> N
     };
     let (off, on) = (time(), time());
     match rng.below(24) {
-        0..=4 => NodeFault::Loss(rng.between(10, 99) as u32, direction),
+        0 => NodeFault::Loss(rng.pick(&[1, 5, 5]), direction),
+        1..=4 => NodeFault::Loss(rng.between(10, 99) as u32, direction),
         5 | 6 => {
             let period = rng.pick(&[2, 3, 5, 10, 50]);
             NodeFault::PeriodicLoss { lost: rng.between(1, period - 1) as u32, period: period as u32, direction }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use evensong_contract::exceptions::gap_with_safe_fragments;
-use evensong_contract::{Cause, Group, Incident, Nodes, MOST_LOSS};
+use evensong_contract::{Cause, Group, Incident, Nodes, Severity, MOST_LOSS, PROMISED_LOSS, PROMISED_ROUND_TRIP};
 use evensong_proto::ids::NodeId;
 
 use super::{Direction, NodeFault, Plan};
@@ -36,8 +36,11 @@ pub(super) fn of(plan: &Plan, world: &World, sender: usize) -> Option<Incident> 
             silence = Some(plan.lasts);
         }
         NodeFault::Latency(most, direction) => {
-            let round_trip = Duration::from_nanos(most) * if direction == Direction::Both { 2 } else { 1 };
-            bounds.rotation += Some(round_trip).filter(|time| *time < bounds.failure / 10)?;
+            let round_trip = round_trip(most, direction);
+            if round_trip >= bounds.failure / 10 {
+                return None;
+            }
+            bounds.rotation += round_trip;
         }
         NodeFault::Cut(_) | NodeFault::Freeze | NodeFault::Blackout => silence = Some(plan.lasts),
         NodeFault::Stall => (cause, silence) = (Cause::Hang, Some(plan.lasts)),
@@ -54,21 +57,44 @@ pub(super) fn of(plan: &Plan, world: &World, sender: usize) -> Option<Incident> 
     // With drawn quorum options, the healthy nodes may depend on the votes of the bad one, or wait for a device.
     let has_votes = !matches!(world.options.quorum, Rule::Drawn(_));
     let spared = suspects.iter().map(|suspect| vec![Group { nodes: all.without(suspect), has_votes }]);
-    let gap = if loss > MOST_LOSS.into() { bounds.gap_under_heavy_loss() } else { bounds.gap(cause) };
-    let fragments = (world.options.load.longest as u32).div_ceil(FRAGMENT);
+    let mut gap = if loss > MOST_LOSS.into() { bounds.gap_under_heavy_loss() } else { bounds.gap(cause) };
+    if loss > 0 && world.options.load.safe > 0 {
+        let fragments = (world.options.load.longest as u32).div_ceil(FRAGMENT);
+        gap = gap.max(gap_with_safe_fragments(bounds, fragments));
+    }
     Some(Incident {
-        new_gaps: Vec::new(),
         period: Duration::ZERO..Duration::MAX,
         all: Group { nodes: all, has_votes },
         tolerated,
         spared: spared.filter(|_| has_votes && hosts > 2 && plan.fault != NodeFault::Blackout).collect(),
         senders: Nodes::one(sender + 1),
-        gap: if loss > 0 && world.options.load.safe > 0 {
-            gap.max(gap_with_safe_fragments(bounds, fragments))
-        } else {
-            gap
-        },
+        gap,
+        longest_gap: bounds.longest_gap(cause).max(gap),
+        severity: severity(plan, world, loss),
     })
+}
+
+/// What a violation means beside the plan's fault, which loses this percentage of the packets.
+fn severity(plan: &Plan, world: &World, loss: u32) -> Severity {
+    if loss > MOST_LOSS.into() {
+        return Severity::NoPromise;
+    }
+    let is_one_fault = match plan.fault {
+        NodeFault::Flap { .. } | NodeFault::Overload { .. } | NodeFault::PeriodicLoss { .. } => false,
+        NodeFault::Loss(..) => loss <= PROMISED_LOSS.into() && world.options.totem.stall_budget.is_none(),
+        NodeFault::Latency(most, direction) => round_trip(most, direction) < PROMISED_ROUND_TRIP,
+        _ => true,
+    };
+    // The fault follows such a restart at once, and so does not hit a settled ring.
+    if is_one_fault && plan.restarted.is_none() {
+        return Severity::BrokenPromise;
+    }
+    Severity::Miss
+}
+
+/// The longest round trip if the packets in this direction are delayed by up to `most` nanoseconds.
+fn round_trip(most: u64, direction: Direction) -> Duration {
+    Duration::from_nanos(most) * if direction == Direction::Both { 2 } else { 1 }
 }
 
 /// Whether a host has more votes than all others together. If such a daemon hangs, it could remove the others when it

@@ -114,9 +114,12 @@ impl<'a> Trial<'a> {
         incident.period.end = witness.time(self.world.now);
         // A gap shows only to within the interval of the messages.
         incident.gap += Duration::from_nanos(self.plan.message_every);
+        incident.longest_gap += Duration::from_nanos(self.plan.message_every);
         let history = History { records: witness.finish().0, ..History::default() };
-        let Some(violation) = incident.check(&history).pop() else { return Ok(()) };
-        Err(Outcome::Wrong(Box::new(Wrong { property: Property::Containment, text: violation.to_string() })))
+        let violations = incident.check(&history);
+        let Some(worst) = violations.into_iter().min_by_key(|violation| violation.severity) else { return Ok(()) };
+        let property = Property::Contract(worst.property, worst.severity);
+        Err(Outcome::Wrong(Box::new(Wrong { property, text: worst.text })))
     }
 
     fn wait_for_ring(&mut self) -> Result<(), Outcome> {
@@ -127,11 +130,13 @@ impl<'a> Trial<'a> {
                 return Err(Outcome::Wrong(wrong.clone()));
             }
             let waits = world.membership.service.as_ref().is_some_and(|service| service.stall(world.now) > POLL);
-            let Some(text) = world.missing_ring().or(waits.then(|| "message delivery is stalled".to_owned())) else {
-                return Ok(());
-            };
-            if world.now > start + run::bound(world).0 + self.probation() {
-                return Err(Outcome::Stuck(text));
+            let is_late = world.now > start + run::bound(world).0 + self.probation();
+            match world.missing_ring() {
+                Some(text) if is_late => return Err(Outcome::Stuck(text)),
+                // A message never reaches the healthy nodes that were apart when it was sent. The contract's checks
+                // find that, and they also find a ring that still delivers nothing.
+                None if is_late || !waits => return Ok(()),
+                _ => {}
             }
             self.run_for(POLL);
         }

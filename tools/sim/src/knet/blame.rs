@@ -7,12 +7,13 @@
 use crate::check::Property;
 use crate::options::{Corosync, Options};
 use crate::run::{run, Outcome};
+use crate::shaper::Side;
 
 /// A kind of failure that overload can cause. It omits node ids, times and counts, which differ between runs.
 #[derive(Debug, PartialEq, Eq)]
 enum Symptom<'a> {
     Violated(Property),
-    /// The run did not settle, for example because a frame is larger than a queue and never arrives. Holds the words of
+    /// The run did not settle in time, for example because a frame is larger than a queue and never arrives. Holds the words of
     /// the reason that contain no digits.
     Stuck(Vec<&'a str>),
 }
@@ -22,25 +23,41 @@ fn symptom(outcome: &Outcome) -> Option<Symptom<'_>> {
         Outcome::Wrong(wrong) if matches!(wrong.property, Property::Starvation | Property::StableMembership) => {
             Some(Symptom::Violated(wrong.property))
         }
-        Outcome::Stuck(text) => {
-            Some(Symptom::Stuck(text.split(' ').filter(|word| !word.contains(char::is_numeric)).collect()))
-        }
+        Outcome::Wrong(wrong) if wrong.property == Property::SlowConvergence => Some(stuck(&wrong.text)),
+        Outcome::Stuck(text) => Some(stuck(text)),
         Outcome::Wrong(_) | Outcome::Ok | Outcome::Crash(_) => None,
     }
 }
 
+fn stuck(reason: &str) -> Symptom<'_> {
+    Symptom::Stuck(reason.split(' ').filter(|word| !word.contains(char::is_numeric)).collect())
+}
+
 /// Whether corosync's traffic explains the failure of a mixed ring over knet with limited bandwidth. It does if a ring
-/// of only stand-ins fails in the same way, and the mixed ring passes when its stand-ins send nothing.
+/// of only stand-ins fails in the same way, and the mixed ring passes when its stand-ins send nothing. Corosync's frame
+/// size alone explains a ring that is stuck behind a short queue, which `docs/reference/LIMITS.md` states.
 pub fn overloaded_by_corosync(options: &Options, outcome: &Outcome) -> bool {
     let (corosync, seen) = (options.corosync_hosts(), symptom(outcome));
     let mixed = !corosync.is_empty() && options.plain_hosts != Corosync::All.hosts();
     if options.knet.is_none() || options.shapes.is_empty() || !mixed || seen.is_none() {
         return false;
     }
+    if matches!(seen, Some(Symptom::Stuck(_))) && has_short_queue(options) {
+        return true;
+    }
     let mut silent = options.clone();
     silent.programs.iter_mut().filter(|spec| corosync.contains(&spec.host)).for_each(|spec| spec.rate = 0);
     let baseline = Options { plain_hosts: Corosync::All.hosts(), ..options.clone() };
     symptom(&run(baseline, 0).outcome) == seen && run(silent, 0).outcome == Outcome::Ok
+}
+
+/// Whether some queue cannot hold one full frame. A sender's uplink has to hold a copy for each peer.
+fn has_short_queue(options: &Options) -> bool {
+    let frame = u64::from(options.frame_size);
+    options.shapes.iter().any(|reshape| {
+        let copies = if reshape.side == Side::Uplink { options.ids.len() as u64 - 1 } else { 1 };
+        reshape.shape.queue <= copies * frame
+    })
 }
 
 #[cfg(test)]

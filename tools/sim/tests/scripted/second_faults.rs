@@ -1,5 +1,10 @@
-//! A daemon is paused while another node has a broken network path. The combination must not remove a healthy node.
+//! A daemon is paused or stopped while another node has a broken network path. The combination must not remove a
+//! healthy node.
 
+use std::time::Duration;
+
+use evensong_contract::{judge_alone, parse, Cause, Engine, Property, Severity};
+use evensong_sim::contract::Player;
 use evensong_sim::failover::options;
 use evensong_sim::options::Options;
 use evensong_sim::scenario::Scenario;
@@ -60,5 +65,31 @@ fn a_pause_during_a_stall_removes_a_node_only_if_its_path_stays_broken() {
         scenario.run(20_000);
         let expected = if heals { (rings, vec![1, 2, 3, 4, 5]) } else { (rings + 1, vec![1, 2, 4, 5]) };
         assert_eq!((scenario.rings(0), scenario.members(0)), expected, "host {paused}, outbound: {outbound}");
+    }
+}
+
+/// Node 3 is cut off twice, and node 5 stops during the first outage. The repair in between is long enough for the ring
+/// without node 5 to form, but not to deliver. The gaps add up, and members that the second outage finds in
+/// different rings see each other leave. Both are misses of the measured tier, but that outage alone must keep the bound.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn delivery_resumes_in_time_after_an_outage_that_interrupts_a_membership_change() {
+    let steps = "at 0: stop 2\nat 5: cut 3 - * for 5.3\nat 9.9: stop 5\nat 10.6: cut 3 - * for 20\nend at 36";
+    let text = format!("nodes 5\nnode 1 is 0.02 away\n{steps}\nexpect at 30: 1 sees 1,4 without quorum");
+    let scenario = parse(&text).expect("it is valid");
+    let second_outage = Duration::from_millis(10_600);
+    let bound = second_outage..second_outage + scenario.cluster.bounds().gap(Cause::Silence);
+    for seed in 0..5 {
+        let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
+        let mut violations = judge_alone(&scenario, Engine::Evensong, &history);
+        let may_be_missed = [Property::BoundedGap, Property::GroupsStayTogether];
+        violations.retain(|it| it.severity != Severity::Miss || !may_be_missed.contains(&it.property));
+        assert!(violations.is_empty(), "seed {seed}: {violations:?}");
+        for node in [1, 4] {
+            let deliveries = &history.records[node - 1].deliveries;
+            let has_resumed =
+                deliveries.iter().any(|(at, _)| bound.contains(at) && *at > bound.start + Duration::from_secs(1));
+            assert!(has_resumed, "seed {seed}, node {node}");
+        }
     }
 }
