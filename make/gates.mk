@@ -56,4 +56,4 @@ soak-random: need stage
 	$(MAKE) --no-print-directory campaign CAMPAIGN_SECONDS=$$(($(SOAK_SECONDS) * 3 / 4)) \
 	    CAMPAIGN_STATE=target/soak-campaign.json
 	$(SIM) --profile storm --seed "$$(date +%s)" --seeds 1000000000 \
-	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
+	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going --allow-misses

@@ -8,6 +8,8 @@ QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 ONE_IN ?= 1
 seeds = $$((($(1) + $(ONE_IN) - 1) / $(ONE_IN)))
 SIM = $(CARGO) run -q --profile plain -p evensong-sim --
+# Random seeds miss a bound of the measured tier now and then. A sweep only lists those, and a campaign judges their rate.
+SWEEP = $(SIM) --keep-going --allow-misses
 # The searches of the membership contract, each with its number of seeds.
 SEARCHES = faults:3000 together:1000 slow:200 longer:200 operator:200 network:200
 # The seeds of each scenario file. `make test` plays seed 0.
@@ -21,7 +23,7 @@ CAMPAIGN_SEEDS   ?=
 CAMPAIGN_SECONDS ?= $(if $(CAMPAIGN_SEEDS),,600)
 CAMPAIGN_STATE   ?= target/campaign.json
 
-.PHONY: campaign sim sim-check sim-contract sim-failover sim-relay sim-safe sim-large sim-replica sim-hashes mutations quorum-search
+.PHONY: campaign sim sim-baseline sim-check sim-contract sim-failover sim-relay sim-safe sim-large sim-replica sim-hashes mutations quorum-search
 
 help-all::
 	@echo
@@ -29,6 +31,8 @@ help-all::
 	@echo '  make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo '  make campaign      new seeds of the profiles and searches, with the failures by kind; can be resumed'
 	@echo '                     (CAMPAIGN_SECONDS=600, or CAMPAIGN_SEEDS=N)'
+	@echo '  make sim-baseline  measure the misses of release 0.7.0, with which a campaign compares its own'
+	@echo '                     (CAMPAIGN_SEEDS=50000)'
 	@echo '  make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
 	@echo '  make sim-contract  the membership contract: the searches, more seeds of the scenarios, and the explorer'
 	@echo '  make sim-failover  50,000 simulated clusters with one bad node'
@@ -41,12 +45,15 @@ help-all::
 	@echo '  make quorum-search check all short histories of 2 to 6 nodes for split brain (QUORUM_DEPTHS)'
 
 sim:
-	$(SIM) $(if $(SIM_ARGS),$(SIM_ARGS),--seeds 300 --keep-going)
+	$(if $(SIM_ARGS),$(SIM) $(SIM_ARGS),$(SWEEP) --seeds 300)
 
 campaign:
 	@mkdir -p $(dir $(CAMPAIGN_STATE))
 	$(CARGO) run -q --profile campaign -p evensong-sim -- campaign --state $(CAMPAIGN_STATE) \
 	    $(CAMPAIGN_SEEDS:%=--seeds %) $(CAMPAIGN_SECONDS:%=--time %)
+
+sim-baseline:
+	CARGO='$(CARGO)' bash tools/sim/baseline/measure.sh $(or $(CAMPAIGN_SEEDS),50000)
 
 sim-check:
 	$(run_sim_tests)
@@ -54,7 +61,7 @@ sim-check:
 # Each command runs even if an earlier one failed.
 sim-contract:
 	@status=0; for run in $(SEARCHES:%=search:%) $(SELF_CHECKS:%=self-check:%); do set -- $$(echo $$run | tr : ' '); \
-	    $(SIM) contract $$1 --kind $$2 --seeds $(call seeds,$$3) || status=1; \
+	    $(SIM) contract $$1 --kind $$2 --seeds $(call seeds,$$3) --allow-misses || status=1; \
 	done; $(SIM) contract scenarios --seed 1 --seeds $(call seeds,$(SCENARIO_SEEDS)) || status=1; \
 	$(SIM) contract explore --depth 2 --one-in $(ONE_IN) && exit $$status
 
@@ -64,21 +71,21 @@ sim-replica:
 	    $(CARGO) test --profile plain -p evensong-client --lib replica::tests
 
 sim-failover:
-	$(SIM) --profile failover --seeds $(call seeds,50000) --keep-going
+	$(SWEEP) --profile failover --seeds $(call seeds,50000)
 
 sim-relay:
-	$(SIM) --profile relay --seeds $(call seeds,20000) --keep-going
+	$(SWEEP) --profile relay --seeds $(call seeds,20000)
 
 sim-safe:
-	$(SIM) --safe --seeds $(call seeds,10000) --keep-going
+	$(SWEEP) --safe --seeds $(call seeds,10000)
 
 sim-large:
 	$(CARGO) test --profile plain -p evensong-sim --test scripted -- --ignored large:: relay::
-	$(SIM) --profile large --seeds $(call seeds,500) --keep-going
+	$(SWEEP) --profile large --seeds $(call seeds,500)
 
 sim-hashes:
-	@for profile in mixed membership distant plain hostile links saf failover $(LOAD_PROFILES); do \
-	    report=$$($(SIM) --profile $$profile --seeds 200) || { echo "$$report"; exit 1; }; \
+	@for profile in mixed membership hard distant plain hostile links saf failover $(LOAD_PROFILES); do \
+	    report=$$($(SIM) --profile $$profile --seeds 200 --allow-misses) || { echo "$$report"; exit 1; }; \
 	    echo "$$profile: $$(echo "$$report" | grep '^trace hash')"; \
 	done
 

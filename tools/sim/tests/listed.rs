@@ -2,9 +2,6 @@
 
 use std::process::{Command, Output};
 
-/// The exit codes of a broken invariant and of a run that did not settle.
-const FAULTS: [Option<i32>; 2] = [Some(10), Some(11)];
-
 /// Runs every other line of `seeds.txt`, starting at index `first`, so that two tests share the work.
 fn run_lines(first: usize) {
     let lines = include_str!("../seeds.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -24,18 +21,15 @@ fn simulate(arguments: &str) -> Output {
         .expect("the simulator starts")
 }
 
-/// Runs one line of the list, and describes an unexpected result. A line that starts with `known` is expected to fail.
+/// Runs one line of the list, and describes its failure.
 fn problem(line: &str) -> Option<String> {
     assert!(!line.contains("--time"), "a time limit makes the verdict depend on the machine: {line}");
-    let known = line.strip_prefix("known ");
-    let done = simulate(known.unwrap_or(line));
-    let expectation = match known {
-        Some(_) if !FAULTS.contains(&done.status.code()) => "must still fail; if it is fixed, remove \"known\"",
-        None if !done.status.success() => "must pass",
-        _ => return None,
-    };
+    let done = simulate(line);
+    if done.status.success() {
+        return None;
+    }
     let output = [done.stdout, done.stderr].concat();
-    Some(format!("{line}: {expectation}\n{}", String::from_utf8_lossy(&output)))
+    Some(format!("{line}: failed\n{}", String::from_utf8_lossy(&output)))
 }
 
 #[test]
