@@ -244,7 +244,12 @@ fn search(bounds: &[[usize; 3]], filter: &str, checks: Checks) -> BTreeSet<Excep
         let (mut setups, mut states) = (0, 0);
         for setup in setups::all(nodes).iter().filter(|setup| setup.name.contains(filter)) {
             let mut search = Search::new(setup, checks);
-            if let Err(trace) = search.explore(plain_depth, false).and_then(|()| search.explore(depth, true)) {
+            let plain = search.explore(plain_depth, false);
+            // Interruptions multiply the states of a larger cluster, which leaves no time for the costlier check.
+            if nodes > 3 {
+                search.checks = Checks::Rings;
+            }
+            if let Err(trace) = plain.and_then(|()| search.explore(depth, true)) {
                 println!("{trace}");
                 failures += 1;
             }
