@@ -212,8 +212,13 @@ impl<'a> Script<'a> {
 
     /// Restarts daemons. The time between two restarts sometimes suffices for a merge, and sometimes does not.
     fn restart_in_turn(&mut self, hosts: &[usize]) {
-        let exit = self.any_exit();
         let interval = self.rng().pick(&[50, 500, 1000]) * MILLI;
+        self.restart_at_intervals(hosts, interval);
+    }
+
+    /// Restarts daemons, with between half of `interval` and all of it from one start to the next exit.
+    fn restart_at_intervals(&mut self, hosts: &[usize], interval: u64) {
+        let exit = self.any_exit();
         let mut wait = 0;
         for host in hosts {
             self.schedule(wait, Step::Exit(*host, exit));
@@ -228,7 +233,9 @@ impl<'a> Script<'a> {
         if !self.rng().one_in(3) {
             self.outage(victim);
         }
-        self.restart_in_turn(&neighbours);
+        // The longer interval lets each daemon join before the next one ends, so that the ring outlives all its members.
+        let interval = self.rng().pick(&[500, 2400, 2400]) * MILLI;
+        self.restart_at_intervals(&neighbours, interval);
     }
 
     fn outage(&mut self, host: usize) {
