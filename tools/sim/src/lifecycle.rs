@@ -34,6 +34,10 @@ impl World {
             host.votes = 0;
             host.quorum_memory = None;
         }
+        // Corosync remembers no quorate ring across a restart.
+        if host.plain {
+            host.quorum_memory = None;
+        }
         if !number::may_be_stored(host.stored) {
             host.stored = 0;
         }
