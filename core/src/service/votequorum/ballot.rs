@@ -9,7 +9,7 @@
 //! - The *basis* is the number of votes of which a majority is needed, normally the expected votes.
 //! - The *holder* is the tie-breaker node: under `auto_tie_breaker`, the half of the cluster that has it wins a tie.
 //! - A threshold is *lowered* if `last_man_standing` has reduced the expected votes.
-//! - A ring is *cold* if no member has been quorate since its start, so that it knows of primaries only from disks.
+//! - A member is *fresh* if it has not been quorate since its start, so that it knows of primaries only from its disk.
 
 use evensong_proto::ids::NodeId;
 
@@ -35,6 +35,31 @@ struct Entry {
     waiting: bool,
     /// Whether the member has announced its shutdown under `allow_downscale`. Its votes then no longer count.
     left: bool,
+}
+
+impl Entry {
+    /// The expected votes, without a lowered value that the member has only restored from its disk.
+    fn own_expected(&self) -> u32 {
+        if self.report.claims(claim::RESTORED_BASIS) {
+            return self.expected.max(self.report.configured);
+        }
+        self.expected
+    }
+
+    /// Turns the entry of a fresh member into the one that it would have without its stored memory.
+    fn forget(&mut self) {
+        if self.report.claims(claim::RESTORED_BASIS) {
+            self.expected = self.own_expected();
+            self.report.basis = self.expected;
+            self.report.flags &= !claim::LOWERED;
+        }
+        let has_holder = self.report.claims(claim::HAS_FIRST_LISTED);
+        let tie = if has_holder { Epoch::default() } else { Epoch::START };
+        self.report.epoch = Epoch::START;
+        self.report.objections = Objections { tie, minority: Epoch::START, rival: Epoch::default() };
+        self.report.primary_votes = 0;
+        self.report.absent_holder = None;
+    }
 }
 
 /// What the ring has decided.
@@ -135,26 +160,9 @@ impl Ballot {
             self.entries.iter().filter(|entry| entry.quorate).map(|entry| entry.report.device_votes).max();
         let votes = quorate_device_votes.unwrap_or_else(|| self.device_votes());
         self.entries.iter_mut().for_each(|entry| entry.report.device_votes = votes);
-        if self.is_cold() {
-            self.drop_restored_bases();
-        }
         self.decide();
         for command in std::mem::take(&mut self.deferred) {
             self.submit(command);
-        }
-    }
-
-    fn is_cold(&self) -> bool {
-        self.all_claim(claim::FRESH)
-    }
-
-    /// A cold start begins with the configured expected votes, whatever the members had before.
-    fn drop_restored_bases(&mut self) {
-        for entry in &mut self.entries {
-            if entry.report.claims(claim::RESTORED_BASIS) {
-                entry.expected = entry.report.configured;
-                entry.report.basis = entry.report.configured;
-            }
         }
     }
 
@@ -167,7 +175,7 @@ impl Ballot {
                 // and options from it, and keep the fields that decisions update.
                 let old = self.entries[at];
                 let Report { epoch, objections, primary_votes, basis, absent_holder, .. } = old.report;
-                let flags = new.report.flags & !claim::FRESH | old.report.flags & claim::FRESH;
+                let flags = new.report.flags & !claim::OF_RESTART | old.report.flags & claim::OF_RESTART;
                 let report = Report { flags, epoch, objections, primary_votes, basis, absent_holder, ..new.report };
                 let waiting = old.waiting && report.claims(claim::WAIT_FOR_ALL);
                 self.entries[at] = Entry { votes: new.votes, device_flags: new.device_flags, report, waiting, ..old };
@@ -187,7 +195,7 @@ impl Ballot {
                 Command::Expect(votes) => {
                     (entry.expected, entry.report.basis) = (votes.max(tracked), votes.max(tracked));
                     entry.report.floor = if entry.report.floor > 0 { votes } else { 0 };
-                    entry.report.flags &= !claim::LOWERED;
+                    entry.report.flags &= !(claim::LOWERED | claim::RESTORED_BASIS);
                 }
                 Command::Votes(DEVICE_ID, votes) => entry.report.device_votes = votes,
                 Command::Votes(node, votes) if node == entry.node => entry.votes = votes,
@@ -242,7 +250,7 @@ impl Ballot {
             entry.expected = entry.expected.max(known);
             entry.report.basis = entry.report.basis.max(entry.expected);
         }
-        let decision = Count::new(self).decision();
+        let decision = self.count();
         for entry in &mut self.entries {
             let report = &mut entry.report;
             entry.quorate = decision.quorate;
@@ -252,7 +260,7 @@ impl Ballot {
                 // This ring is the latest primary now, and all members belong to it. The largest possible epoch
                 // represents it, so that it is later than every primary in the reports.
                 report.epoch = Epoch(u64::MAX);
-                report.flags &= !claim::FRESH;
+                report.flags &= !claim::OF_RESTART;
                 let tie = if report.claims(claim::KEEPS_HOLDER) { Epoch::default() } else { report.epoch };
                 report.objections = Objections { tie, ..Objections::default() };
             }
@@ -263,12 +271,48 @@ impl Ballot {
         self.decision = Some(decision);
     }
 
+    /// Counts the votes. A stored memory may be incomplete or outdated, so it has only a veto: the ring must be quorate
+    /// both with and without the memory of its fresh members.
+    fn count(&self) -> Decision {
+        let informed = Count::new(self).decision();
+        let has_fresh_member = self.reports().any(|report| report.claims(claim::FRESH));
+        if !has_fresh_member || !self.all_claim(claim::TELLS_FRESH) {
+            return informed;
+        }
+
+        let mut ballot = self.clone();
+        for entry in ballot.entries.iter_mut().filter(|entry| entry.report.claims(claim::FRESH)) {
+            entry.forget();
+        }
+        let forgetful = Count::new(&ballot).decision();
+        if !forgetful.quorate {
+            return Decision { awaited_holder: informed.awaited_holder.or(forgetful.awaited_holder), ..forgetful };
+        }
+        if self.has_whole_quorate_ring() {
+            return forgetful;
+        }
+        if !informed.quorate || informed.basis > forgetful.basis {
+            return informed;
+        }
+        forgetful
+    }
+
+    /// Whether all members of some primary are present, and still quorate in it. A veto against their growing ring would
+    /// protect nothing. A later primary can then exist only because an operator has declared its members dead, and that
+    /// is the ring which such a node remembers when it boots.
+    fn has_whole_quorate_ring(&self) -> bool {
+        self.entries.iter().filter(|entry| entry.quorate).any(|member| {
+            let is_companion = |entry: &Entry| entry.quorate && entry.report.epoch == member.report.epoch;
+            self.votes_of(is_companion) >= member.report.primary_votes
+        })
+    }
+
     /// Copies the decision into the local node's state. Returns true if the verdict has changed.
     fn adopt(&self, state: &mut LocalState, context: &mut Context<'_>) -> bool {
         let decision = self.decision.expect("the ballot must have a decision");
         for entry in &self.entries {
             if let Some(voter) = state.nodes.get_mut(entry.node) {
-                voter.expected = entry.expected;
+                voter.expected = entry.own_expected();
             }
             if entry.node == context.config.node {
                 state.threshold.held_basis = if entry.report.basis > entry.expected { entry.report.basis } else { 0 };
@@ -419,9 +463,7 @@ impl<'a> Count<'a> {
         let odd_ties = ties && !basis.is_multiple_of(2) && ballot.all_claim(claim::ODD_TIES);
         let may_tie = ties && basis.is_multiple_of(2) || odd_ties && !self.minority;
         let is_tie = may_tie && support == basis / 2;
-        // A cold ring must also win the tie by its configuration alone, as if its members remembered nothing.
-        let wins_cold_tie = basis.is_multiple_of(2) && ballot.all_claim(claim::HAS_FIRST_LISTED);
-        let wins_tie = is_tie && self.has_tie_breaker_node && (wins_cold_tie || !ballot.is_cold());
+        let wins_tie = is_tie && self.has_tie_breaker_node;
 
         // The absent part of the latest primary may be quorate without a majority of the cluster: through a lowered
         // threshold, or by winning a tie with an odd basis. In that case `wait_for_all` applies again.

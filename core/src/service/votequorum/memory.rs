@@ -4,9 +4,9 @@
 //! report alike. The stored form is what the node would remember if its ring ended now. A ring that is still
 //! synchronizing is thus in it as a possible primary, from the moment at which this node sends its report.
 //!
-//! A stored history may be incomplete, because a write was lost or another program has run in between. A ring in which
-//! no member has been quorate since its start is therefore *cold*: its history can deny it quorum, but gives it neither
-//! a tie-breaker node nor a lowered threshold (see `ballot`).
+//! A stored history may be incomplete, because a write was lost or another program has run in between. Until its node
+//! has been quorate again, it can therefore deny a ring quorum, but gives it neither a tie-breaker node nor a lowered
+//! threshold (see `Ballot::count`).
 
 use super::Votequorum;
 use crate::config::{NodeConfig, QuorumMemory};

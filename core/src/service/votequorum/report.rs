@@ -7,7 +7,7 @@
 //! `None`. Bytes after the fields are ignored, and so is a trailer with another tag.
 //!
 //! Releases up to 0.7.0 ignore the last field and the claims from [`claim::FRESH`] on. To reach the same verdicts as
-//! they do, a ballot heeds those claims only if all members claim `FRESH`.
+//! they do, a ballot heeds those claims only if all members claim `TELLS_FRESH`.
 
 use evensong_proto::cursor::{DecodeError, Reader, Writer};
 use evensong_proto::ids::NodeId;
@@ -42,6 +42,10 @@ pub mod claim {
     pub const HAS_FIRST_LISTED: u32 = 512;
     /// The sender's basis and expected votes are the lowered ones that it had before its restart.
     pub const RESTORED_BASIS: u32 = 1024;
+    /// The sender would set `FRESH` if that were true, and heeds it in the reports of others.
+    pub const TELLS_FRESH: u32 = 2048;
+    /// The claims that end when the sender is quorate.
+    pub const OF_RESTART: u32 = FRESH | RESTORED_BASIS;
 }
 
 /// The trailer.

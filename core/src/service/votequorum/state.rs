@@ -463,6 +463,7 @@ impl LocalState {
             (odd_ties, claim::ODD_TIES),
             (holder.is_some_and(|node| self.view.members.contains(&node)), claim::KEEPS_HOLDER),
             (self.is_lowered(), claim::LOWERED),
+            (true, claim::TELLS_FRESH),
             (self.standing != Standing::Proven, claim::FRESH),
             (first_listed.is_some_and(|node| self.view.members.contains(&node)), claim::HAS_FIRST_LISTED),
             (self.restored_basis().is_some(), claim::RESTORED_BASIS),

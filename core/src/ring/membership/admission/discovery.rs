@@ -1,9 +1,9 @@
 //! A restarted daemon looks for the other nodes before it helps to break a tie.
 //!
-//! The tie-breaker node moves with each quorate ring, and a restart erases that memory. Together with nodes that
-//! remember an older ring, the daemon could then win a tie against a quorate half. Once it has contact with that half,
-//! its promises as a candidate prevent this. It therefore keeps looking for as long as a further node may take
-//! to announce itself, which follows `totem.merge` and `knet_ping_interval`.
+//! The tie-breaker node moves with each quorate ring, and the stored memory of that can be lost or incomplete.
+//! Together with nodes that remember an older ring, the daemon could then win a tie against a quorate half. Once it has
+//! contact with that half, its promises as a candidate prevent this. It therefore keeps looking for as long as a further
+//! node may take to announce itself, which follows `totem.merge` and `knet_ping_interval`.
 //!
 //! The wait begins at the latest contact with a new node, and so adapts to a network whose paths are all slow. It
 //! cannot adapt to a half that is much further away than the nodes found, because only an answer measures a path.

@@ -43,6 +43,21 @@ fn a_cold_start_gains_no_quorum_from_the_memory() {
 }
 
 #[test]
+fn a_node_that_missed_the_lowering_does_not_revive_a_stored_threshold() {
+    play(7, &last_man(7, false), "123456+ 7- 1234+ w 123+ w 12+ w r123456 3456+ 127-");
+}
+
+#[test]
+fn a_node_that_boots_costs_no_quorum_to_a_ring_that_an_operator_has_rescued() {
+    let options = last_man(5, true);
+    let mut cluster = play(5, &options, "345+ w 12-");
+    assert_eq!(cluster.ask(1, Request::SetExpected { votes: 2 }), Ok(None));
+    cluster.start(3, &options);
+    cluster.ring(&[1, 2, 3]);
+    assert!((1..=3).all(|node| cluster.quorate(node)));
+}
+
+#[test]
 fn the_first_listed_node_still_wins_a_tie_after_a_cold_start() {
     play(4, &tie_breaker(4, "1 3"), "234+ 123+ r1234 14+");
 }
