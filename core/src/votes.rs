@@ -97,9 +97,11 @@ impl QuorumRule {
     /// the nodes for which `has` is true.
     pub(crate) fn is_outvoted(&self, votes: u64, has: impl Fn(NodeId) -> bool) -> bool {
         let rest = u64::from(self.total).saturating_sub(votes);
+        // A lowered total leaves out nodes with which the rest could still reach the threshold of the full configuration.
+        let could_rest_be_quorate = || self.could_suffice(rest, |node| !has(node)) || !self.counts_absent_nodes();
         let Some(has_holder) = self.wins_tie(&has) else {
             let has_claim = votes >= self.unaided.min(self.with_help).into();
-            return !has_claim && self.could_suffice(rest, |node| !has(node));
+            return !has_claim && could_rest_be_quorate();
         };
 
         // With an odd total, a tie faces a majority, so the count alone decides nothing. Votequorum lets the side win
@@ -114,7 +116,7 @@ impl QuorumRule {
             let is_successor = self.has_quorum() && self.tie_rings.iter().all(|ring| has_half(ring, &has));
             return !(wins_tie && is_successor);
         }
-        !wins_tie && self.could_suffice(rest, |node| !has(node))
+        !wins_tie && could_rest_be_quorate()
     }
 
     /// Whether an outside node could rely on the promises of these sorted `members` that they will not be quorate
@@ -256,6 +258,14 @@ mod tests {
                 assert_ne!(is_outvoted(&rule, &one), is_outvoted(&rule, &other), "{one:?} after the ring {ring:?}");
             }
         }
+    }
+
+    #[test]
+    fn half_of_a_lowered_ring_gives_up_quorum_because_the_other_half_can_find_outside_votes() {
+        let lowered = QuorumRule { total: 2, ..QuorumRule::majority_of(&[1, 2, 3].map(NodeId)) };
+        assert!(is_outvoted(&lowered, &[1]));
+        assert!(!is_outvoted(&lowered, &[1, 2]));
+        assert!(!is_outvoted(&QuorumRule::majority_of(&[1, 2].map(NodeId)), &[1]));
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! A daemon is paused or stopped while another node has a broken network path. The combination must not remove a
-//! healthy node.
+//! A second fault begins while a node has a broken network path. The combination must neither remove a healthy node nor
+//! make two sides quorate.
 
 use std::time::Duration;
 
@@ -91,5 +91,20 @@ fn delivery_resumes_in_time_after_an_outage_that_interrupts_a_membership_change(
                 deliveries.iter().any(|(at, _)| bound.contains(at) && *at > bound.start + Duration::from_secs(1));
             assert!(has_resumed, "seed {seed}, node {node}");
         }
+    }
+}
+
+/// Node 1 alone could not reach the lowered threshold, but together with node 2 it has a majority of all votes. Node 3
+/// must therefore give up quorum when its lease ends, and not only when it removes node 1.
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn half_of_a_ring_with_a_lowered_threshold_steps_down_within_the_failure_timeout() {
+    let steps = "at 0: cut 2 - 1,3\nat 30: cut 1 - 3\nat 30: heal 1 - 2\nend at 45";
+    let scenario = parse(&format!("nodes 3\nlast_man_standing\n{steps}")).expect("it is valid");
+    let due = Duration::from_secs(30) + scenario.cluster.failure();
+    for seed in 0..10 {
+        let history = Player { seed, ..Player::default() }.play(&scenario, Engine::Evensong, 0);
+        let loss = history.records[2].views.iter().find(|view| !view.quorate);
+        assert!(loss.is_some_and(|view| view.at <= due), "seed {seed}:\n{history}");
     }
 }
