@@ -17,6 +17,8 @@
 //! 4. The node has installed a later ring, and waits for its quorum device.
 //! 5. A member of the majority's ring has just booted. The same holds if it has just restarted, and that ring cannot
 //!    withhold quorum: there is no quorum provider, or the ring has a member without fast membership.
+//! 6. The part of *R* that the majority has left behind can stay quorate by an option, and the majority need not wait for
+//!    it: `last_man_standing` is set without `wait_for_all`, or the majority has a corosync node (docs/concepts/QUORUM.md).
 
 use std::time::Duration;
 
@@ -39,6 +41,8 @@ pub struct MinorityFirst {
     has_provider: bool,
     has_device: bool,
     has_tie_breaker: bool,
+    has_last_man_standing: bool,
+    waits_for_all: bool,
     /// The number of configurations examined so far.
     seen: usize,
     /// For each host, the latest majority ring. The entry is `None` if the host is a member of that ring, or if there
@@ -69,6 +73,8 @@ impl MinorityFirst {
             has_provider: quorum.votequorum,
             has_device: quorum.device.is_some(),
             has_tie_breaker: false,
+            has_last_man_standing: false,
+            waits_for_all: false,
             seen: 0,
             omitted_by: vec![None; ids.len()],
             suspended: Vec::new(),
@@ -81,6 +87,8 @@ impl MinorityFirst {
         let listed: u32 = quorum.nodes.iter().map(|node| node.votes).sum();
         checker.expected = settings.expected.max(listed + settings.device.votes.unwrap_or(0));
         checker.has_tie_breaker = settings.tie_breaker.is_some();
+        checker.has_last_man_standing = settings.last_man_standing;
+        checker.waits_for_all = settings.wait_for_all;
         let master_wins = checker.has_device && options.quorum.master_wins();
         (!settings.two_node && !master_wins).then_some(checker)
     }
@@ -96,6 +104,22 @@ impl MinorityFirst {
 
     fn may_win_tie(&self, config: &Config) -> bool {
         self.has_tie_breaker && self.votes_of(config) == self.expected / 2
+    }
+
+    /// Exception 6.
+    fn may_split(&self, ring: &Config, majority: &Config, hosts: &[Host]) -> bool {
+        let stays = |node: &NodeId| ring.members.contains(node) && !majority.members.contains(node);
+        let staying: u32 = self.votes.iter().filter(|(node, _)| stays(node)).map(|(_, votes)| votes).sum();
+        let all = self.votes_of(ring);
+        let is_successor = 2 * staying > all || 2 * staying == all && self.has_tie_breaker;
+
+        let has_corosync = hosts.iter().any(|host| host.plain && majority.members.contains(&host.id));
+        let is_unprotected = if has_corosync {
+            self.has_last_man_standing || self.has_tie_breaker
+        } else {
+            self.has_last_man_standing && !self.waits_for_all
+        };
+        is_successor && is_unprotected
     }
 
     pub fn check(&mut self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
@@ -179,6 +203,7 @@ impl MinorityFirst {
             || checker.configs[earlier..].iter().any(is_classic)
             || host.paused_until.is_some_and(|until| now < grace_end(until))
             || hosts.iter().any(has_void_promises)
+            || self.may_split(ring, majority, hosts)
         {
             return Ok(());
         }
