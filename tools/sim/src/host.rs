@@ -6,6 +6,7 @@ use bytes::Bytes;
 use evensong_core::config::{Inherited, QuorumMemory};
 use evensong_core::input::Input;
 use evensong_core::marks::Marks;
+use evensong_core::output::Output;
 use evensong_core::run::Run;
 use evensong_core::time::Instant;
 use evensong_proto::ids::NodeId;
@@ -229,6 +230,16 @@ impl Host {
     /// Whether the host emulates neither corosync nor an old release, and so supports all of evensong's extensions.
     pub fn is_capable(&self) -> bool {
         !self.plain && !self.incapable
+    }
+
+    /// Keeps a record for the next daemon.
+    pub fn store(&mut self, record: Output, now: u64) {
+        match record {
+            Output::StorePromises(promises) => self.saved_promises = Some((Instant(self.clock.local(now)), *promises)),
+            Output::StoreQuorumMemory(memory) => self.quorum_memory = Some(*memory),
+            Output::StoreExpectedVotes { votes } => self.votes = votes,
+            _ => unreachable!("only records are stored"),
+        }
     }
 
     /// Removes from a sent or received frame the extensions that the emulated daemon would not support.

@@ -764,17 +764,8 @@ impl World {
                 }
                 Ok(())
             }
-            Output::StorePromises(promises) => {
-                host.saved_promises = Some((Instant(host.clock.local(self.now)), *promises));
-                Ok(())
-            }
-            Output::StoreQuorumMemory(memory) => {
-                host.quorum_memory = Some(*memory);
-                Ok(())
-            }
-            Output::StoreExpectedVotes { votes } => {
-                host.votes = votes;
-                Ok(())
+            Output::StorePromises(_) | Output::StoreQuorumMemory(_) | Output::StoreExpectedVotes { .. } => {
+                return host.store(output, self.now);
             }
             Output::ControlEvent { to: OBSERVER, event } => self.saf.on_verdict(at, &event, checker),
             Output::Reply { client: OBSERVER | OPERATOR, .. } => Ok(()),
