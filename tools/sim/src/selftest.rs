@@ -33,7 +33,7 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         Mutation::LastAcknowledgement => (&[Profile::Partition], Some(Property::SafeDelivery)),
         Mutation::Congestion => (&[Profile::Congestion], Some(Property::StableMembership)),
         Mutation::FairScheduling => (&[Profile::Congestion], Some(Property::Starvation)),
-        Mutation::Backpressure => (&[Profile::Readers], Some(Property::SoftLimit)),
+        Mutation::Backpressure => (&[Profile::Readers], Some(Property::Overshoot)),
         Mutation::ReaderLimits => (&[Profile::Readers], Some(Property::Disconnect)),
         Mutation::Failover => (&[Profile::Links], Some(Property::Failover)),
         Mutation::LinkTimeout => (&[Profile::Links], Some(Property::LinkState)),

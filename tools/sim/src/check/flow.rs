@@ -225,9 +225,11 @@ fn check_backlog(world: &World, reader: &Program) -> Checked {
     let (foreign, own) = (reader.stats.peak_backlog, reader.unread.level().own);
     if capable(reader) && (foreign > limit || own > hard + slack) {
         let text = format!("{reader} has a backlog of {foreign} bytes from others (limit {limit}) and {own} own bytes");
-        // Only the hard limit is promised.
-        let is_bounded = foreign <= hard + 2 * slack && own <= hard + slack;
-        return wrong(if is_bounded { Property::SoftLimit } else { Property::BoundedBacklog }, text);
+        // The promise is that a reader beyond the hard limit is disconnected. The peak can be higher, because the ring
+        // delivers all messages at once that have waited behind a safe one.
+        let is_kept_beyond_limit = is_member(world, reader) && reader.unread.foreign() > hard + 2 * slack;
+        let is_bounded = !is_kept_beyond_limit && own <= hard + slack;
+        return wrong(if is_bounded { Property::Overshoot } else { Property::BoundedBacklog }, text);
     }
     Ok(())
 }

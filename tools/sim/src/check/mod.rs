@@ -97,8 +97,8 @@ pub enum Property {
     MinorityFirst,
     /// The nodes have formed one ring, but later than the measured bound.
     SlowConvergence,
-    /// A backlog has grown further beyond the soft limit than the messages in flight explain.
-    SoftLimit,
+    /// A backlog has grown further beyond a limit than the messages in flight explain.
+    Overshoot,
     /// A sender has stayed blocked for long after the last reader has caught up.
     LateRelease,
     /// A reader was disconnected as its host resumed, because a part of the pause counted towards its timeout.
@@ -115,7 +115,7 @@ impl Property {
         match self {
             Contract(_, severity) => severity,
             SlowConvergence => Severity::Miss,
-            Promptness | LinkState | PathMtu | Starvation | SoftLimit | LateRelease | PausedReader => {
+            Promptness | LinkState | PathMtu | Starvation | Overshoot | LateRelease | PausedReader => {
                 Severity::NoPromise
             }
             _ => Severity::BrokenPromise,
