@@ -20,7 +20,6 @@ pub use readers::ReaderLimits;
 use evensong_proto::ids::NodeId;
 
 use self::quorum::QuorumOptions;
-use crate::ring::number;
 use crate::time::Span;
 use crate::wire::frame::MCAST_HEADER;
 
@@ -296,22 +295,6 @@ impl NodeConfig {
     pub fn has_peers(&self) -> bool {
         self.discovery || self.nodes.iter().any(|node| *node != self.node)
     }
-
-    /// Makes sure that the node's next ring follows all rings in its quorum memory, even if the stored ring sequence
-    /// number was lost. The numbers order the quorate rings, so an old ring would otherwise pass for the latest. A
-    /// memory from which the numbers cannot continue is dropped.
-    pub(crate) fn continue_from_quorum_memory(&mut self) {
-        let Some(memory) = &self.quorum_memory else { return };
-        let remembered = memory.last_ring_seq();
-        if !number::may_be_stored(remembered) {
-            self.quorum_memory = None;
-            return;
-        }
-        let is_lost = self.last_ring_seq < remembered || !number::may_be_stored(self.last_ring_seq);
-        if is_lost {
-            self.last_ring_seq = remembered;
-        }
-    }
 }
 
 impl Default for NodeConfig {
@@ -354,21 +337,6 @@ mod tests {
         assert_eq!(ms(three.hold), 685);
         assert_eq!(ms(three.consensus), 4380);
         assert_eq!((three.window_size, three.max_messages, three.adaptive_max), (50, 17, ADAPTIVE_MAX));
-    }
-
-    #[test]
-    fn ring_numbers_continue_from_the_quorum_memory_if_the_stored_number_is_lost() {
-        let start = |last_ring_seq, seq| {
-            let quorate = Some(RememberedRing { seq, members: vec![(NodeId(1), 1)] });
-            let quorum_memory = Some(QuorumMemory { quorate, ..QuorumMemory::default() });
-            let mut config = NodeConfig { last_ring_seq, quorum_memory, ..NodeConfig::default() };
-            config.continue_from_quorum_memory();
-            (config.last_ring_seq, config.quorum_memory.is_some())
-        };
-        assert_eq!(start(300, 40), (300, true));
-        assert_eq!(start(0, 40), (40, true));
-        assert_eq!(start(u64::MAX, 40), (40, true));
-        assert_eq!(start(300, u64::MAX), (300, false));
     }
 
     #[test]

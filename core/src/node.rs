@@ -83,7 +83,7 @@ pub struct Node {
 impl Node {
     /// A node that waits for [`Input::Start`].
     pub fn new(mut config: NodeConfig) -> Node {
-        config.continue_from_quorum_memory();
+        crate::ring::number::continue_from_quorum_memory(&mut config);
         Node {
             flow: Flow::new(&config),
             multicast: Multicast::new(config.node),

@@ -7,6 +7,8 @@
 //! the node's number by a limited step. A forged join thus leaves the number far below its maximum, and the other nodes
 //! still catch up, step by step, with a node that has received such a join.
 
+use crate::config::NodeConfig;
+
 /// Numbers of successive rings are this far apart, as in corosync.
 pub(super) const STEP: u64 = 4;
 /// Numbers up to this one are adopted at once. No cluster reaches it by itself: that would take 2^46 rings.
@@ -25,6 +27,22 @@ pub fn may_be_stored(seq: u64) -> bool {
     seq <= STORED_MAX
 }
 
+/// Makes sure that the node's next ring follows all rings in its quorum memory, even if the stored ring sequence number
+/// was lost. The numbers order the quorate rings, so an old ring would otherwise pass for the latest. A memory from which
+/// the numbers cannot continue is dropped.
+pub(crate) fn continue_from_quorum_memory(config: &mut NodeConfig) {
+    let Some(memory) = &config.quorum_memory else { return };
+    let remembered = memory.last_ring_seq();
+    if !may_be_stored(remembered) {
+        config.quorum_memory = None;
+        return;
+    }
+    let is_lost = config.last_ring_seq < remembered || !may_be_stored(config.last_ring_seq);
+    if is_lost {
+        config.last_ring_seq = remembered;
+    }
+}
+
 /// The highest ring sequence number that a node knows after it has received `seq`. `seen` is the highest that it knew
 /// before.
 pub(super) fn follow(seen: u64, seq: u64) -> u64 {
@@ -33,7 +51,25 @@ pub(super) fn follow(seen: u64, seq: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use evensong_proto::ids::NodeId;
+
     use super::*;
+    use crate::config::{QuorumMemory, RememberedRing};
+
+    #[test]
+    fn ring_numbers_continue_from_the_quorum_memory_if_the_stored_number_is_lost() {
+        let start = |last_ring_seq, seq| {
+            let quorate = Some(RememberedRing { seq, members: vec![(NodeId(1), 1)] });
+            let quorum_memory = Some(QuorumMemory { quorate, ..QuorumMemory::default() });
+            let mut config = NodeConfig { last_ring_seq, quorum_memory, ..NodeConfig::default() };
+            continue_from_quorum_memory(&mut config);
+            (config.last_ring_seq, config.quorum_memory.is_some())
+        };
+        assert_eq!(start(300, 40), (300, true));
+        assert_eq!(start(0, 40), (40, true));
+        assert_eq!(start(u64::MAX, 40), (40, true));
+        assert_eq!(start(300, u64::MAX), (300, false));
+    }
 
     #[test]
     fn usual_numbers_are_followed_at_once() {

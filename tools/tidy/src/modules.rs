@@ -18,7 +18,7 @@ const ORDERS: &[(&str, &[&str], &[&str])] = &[
 ];
 
 const CORE: &[&str] = &[
-    "time+seq+run+flight containment",
+    "time+seq+run+flight containment marks",
     "wire round_trip",
     "pack+map+config+links features votes observation debug",
     "health",
