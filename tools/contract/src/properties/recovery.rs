@@ -33,7 +33,9 @@ fn check_pauses(run: &Run<'_>, Episode { period, .. }: &Episode) -> Option<Strin
         return None;
     }
     let are_all = paused == run.conditions.at(period.start).live() & run.cluster.all();
-    let harm = Group { nodes: paused, has_votes: are_all }.first_harm(run.history, period);
+    // A pause can outlast the timeout of a quorum device, whose vote then no longer counts until its next heartbeat.
+    let has_votes = are_all && run.conditions.at(period.start).has_quorum(paused, false);
+    let harm = Group { nodes: paused, has_votes }.first_harm(run.history, period);
     let text = harm.or_else(|| check_quorate_rings(run, paused, period))?;
     Some(format!("{text}, although nodes {paused} have paused together"))
 }
