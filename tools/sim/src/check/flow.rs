@@ -259,8 +259,7 @@ pub fn check_disconnect(
     let text = format!("{program} was disconnected with a backlog of {backlog} bytes, stalled for {ms} ms: {reason}");
     // A reader on a paused host reads nothing either, although it may catch up just before the daemon decides.
     let was_paused = host.paused_until.is_some_and(|until| now < until + limits.timeout.0);
-    let may_have_blocked = backlog > blocking_backlog(limits);
-    wrong(if was_paused && may_have_blocked { Property::PausedReader } else { Property::Disconnect }, text)
+    wrong(if was_paused { Property::PausedReader } else { Property::Disconnect }, text)
 }
 
 /// Once every reader has caught up or is gone, no node that obeys holds may know of one. The other nodes may keep a

@@ -4,6 +4,8 @@
 //! runs separate that case from others. They use the *stand-in* for corosync, which is evensong with corosync's window
 //! and frame size. They therefore show the effect of those two settings, and not the behaviour of real corosync.
 
+use evensong_core::config::TotemConfig;
+
 use crate::check::Property;
 use crate::options::{Corosync, Options};
 use crate::run::{run, Outcome};
@@ -35,14 +37,14 @@ fn stuck(reason: &str) -> Symptom<'_> {
 
 /// Whether corosync's traffic explains the failure of a mixed ring over knet with limited bandwidth. It does if a ring
 /// of only stand-ins fails in the same way, and the mixed ring passes when its stand-ins send nothing. Corosync's frame
-/// size alone explains a ring that is stuck behind a short queue, which `docs/reference/LIMITS.md` states.
+/// size alone explains a ring that is stuck on a link that cannot carry such frames, which `docs/reference/LIMITS.md` states.
 pub fn overloaded_by_corosync(options: &Options, outcome: &Outcome) -> bool {
     let (corosync, seen) = (options.corosync_hosts(), symptom(outcome));
     let mixed = !corosync.is_empty() && options.plain_hosts != Corosync::All.hosts();
     if options.knet.is_none() || options.shapes.is_empty() || !mixed || seen.is_none() {
         return false;
     }
-    if matches!(seen, Some(Symptom::Stuck(_))) && has_short_queue(options) {
+    if matches!(seen, Some(Symptom::Stuck(_))) && (has_short_queue(options) || outlasts_the_token(options)) {
         return true;
     }
     let mut silent = options.clone();
@@ -51,13 +53,26 @@ pub fn overloaded_by_corosync(options: &Options, outcome: &Outcome) -> bool {
     symptom(&run(baseline, 0).outcome) == seen && run(silent, 0).outcome == Outcome::Ok
 }
 
-/// Whether some queue cannot hold one full frame. A sender's uplink has to hold a copy for each peer.
+/// Whether some queue cannot hold one full frame with all its copies.
 fn has_short_queue(options: &Options) -> bool {
     let frame = u64::from(options.frame_size);
-    options.shapes.iter().any(|reshape| {
-        let copies = if reshape.side == Side::Uplink { options.ids.len() as u64 - 1 } else { 1 };
-        reshape.shape.queue <= copies * frame
-    })
+    options.shapes.iter().any(|reshape| reshape.shape.queue <= copies(options, reshape.side) * frame)
+}
+
+/// Whether corosync's default visit of 17 full frames takes longer on some link than the token timeout. A recovery with
+/// that many frames to copy then loses its token in every attempt.
+fn outlasts_the_token(options: &Options) -> bool {
+    let token = TotemConfig::derive(&options.totem, options.ids.len()).token.0;
+    let visit = 17 * u64::from(options.frame_size);
+    options.shapes.iter().any(|reshape| reshape.shape.time_for(copies(options, reshape.side) * visit) >= token)
+}
+
+/// How many copies of a frame pass a link. A sender's uplink carries one for each peer.
+fn copies(options: &Options, side: Side) -> u64 {
+    match side {
+        Side::Uplink => options.ids.len() as u64 - 1,
+        Side::Port => 1,
+    }
 }
 
 #[cfg(test)]
