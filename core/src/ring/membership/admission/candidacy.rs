@@ -301,7 +301,7 @@ impl Candidacy {
 
         // Answers to the requests of a long silence cover at most half of a probation. Otherwise a node that loses most
         // packets would pass as soon as a healthy one, and the slow merge with it would keep the healthy one waiting.
-        let answers_old_request = path.answered < self.awoke;
+        let answers_old_request = self.was_silent_at(path.answered);
         let most = if answers_old_request { self.served.max(SHORT_WAIT / 2) } else { SHORT_WAIT * 3 / 2 };
         // In a large cluster, the requests of one of the two nodes serve both.
         let is_large_cluster = self.slack > Span::ZERO;
@@ -312,6 +312,11 @@ impl Candidacy {
 
         self.contact = Some(Series::continued(lasted, now));
         self.is_new = lasted.is_none();
+    }
+
+    /// Whether a request that this node has `sent` at that time went into the node's last long silence.
+    pub fn was_silent_at(&self, sent: Instant) -> bool {
+        sent < self.awoke
     }
 
     /// Records the content of a fresh status. Returns the flags that are newly set; all flags count as new if the

@@ -76,7 +76,7 @@ impl Membership {
         let renounces = status.flags & (flag::PROTECTED | flag::QUORATE) == 0;
         self.monitor.leases.on_host_status(from, run, renounces);
         if proof.is_answer && !renounces {
-            self.promise_to_host(from, run, ring, now);
+            self.promise_to_host((from, run), ring, proof.sent, now);
         }
         if self.rank_flags() != 0 {
             self.monitor.leases.on_candidate_status(from, proof.sent, &status);
@@ -199,10 +199,16 @@ impl Membership {
     /// be quorate without `host`. Where the quorum threshold has been lowered, the promise also prevents a second
     /// quorate ring. No promise is made if this node's own ring could be quorate, or during a membership change other
     /// than a merge with `host`.
-    fn promise_to_host(&mut self, host: NodeId, run: Incarnation, ring: RingId, now: Instant) {
+    ///
+    /// The host has answered the request that this node has `sent` at that time.
+    fn promise_to_host(&mut self, (host, run): (NodeId, Incarnation), ring: RingId, sent: Instant, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
-            let until = now + CANDIDATE_PROMISE + self.peers[host].contact.spacing() * 2;
+            // The answer of a host that has just woken up measures its pause, and not the path. A promise of that
+            // length could keep this node from forming any ring for seconds, if the merge fails.
+            let Peer { contact, candidacy, .. } = &self.peers[host];
+            let delay = if candidacy.was_silent_at(sent) { Span::ZERO } else { contact.spacing() * 2 };
+            let until = now + CANDIDATE_PROMISE + delay;
             self.monitor.leases.promise_as_candidate((host, run), ring.seq, until, now);
         }
     }
