@@ -159,7 +159,9 @@ fn the_daemon_serves_as_an_ordinary_user_with_directories_of_its_own() {
         .env_remove("NOTIFY_SOCKET")
         .spawn();
     let socket = daemon.run_dir().join("ipc.sock");
-    until("its socket is there", || socket.exists() || running.ended().is_some());
+    // The socket's file exists a moment before the daemon listens on it.
+    let listens = || std::os::unix::net::UnixStream::connect(&socket).is_ok();
+    until("it accepts connections", || listens() || running.ended().is_some());
     assert!(running.ended().is_none(), "{}", running.stderr_text());
     // Both root and the daemon's own user can connect.
     daemon.client(&program("harness/hello.c")).run().expect_success();
