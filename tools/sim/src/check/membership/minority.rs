@@ -15,8 +15,9 @@
 //! 2. *R* or a later ring of the node has a member without fast membership.
 //! 3. The node's daemon is paused, or has resumed within the time that the contract allows.
 //! 4. The node has installed a later ring, and waits for its quorum device.
-//! 5. A member of the majority's ring has just booted. The same holds if it has just restarted, and that ring cannot
-//!    withhold quorum: there is no quorum provider, or the ring has a member without fast membership.
+//! 5. A member of the majority's ring, or of a ring since *R* from which it comes, has just booted. The same holds if it
+//!    has just restarted, and the majority cannot withhold quorum: there is no quorum provider, or a member lacks fast
+//!    membership.
 //! 6. The part of *R* that the majority has left behind can stay quorate by an option, and the majority need not wait for
 //!    it: `last_man_standing` is set without `wait_for_all`, or the majority has a corosync node (docs/concepts/QUORUM.md).
 
@@ -188,7 +189,12 @@ impl MinorityFirst {
             let pause = Duration::from_nanos(resumed.saturating_sub(host.paused_at));
             resumed + nanos(self.bounds.resume(Duration::ZERO) + self.bounds.extension(pause))
         };
-        // Exception 5.
+        // Exception 5. The majority's ring can also owe its quorum to an earlier ring with such a member.
+        let has_helped = |node: NodeId| {
+            let mut rings = checker.configs[earlier..=later].iter().filter(|config| !config.members.contains(&host.id));
+            let leads_to_majority = |config: &Config| config.members.iter().any(|it| majority.members.contains(it));
+            rings.any(|config| config.members.contains(&node) && leads_to_majority(config))
+        };
         let has_void_promises = |member: &Host| {
             let can_withhold_quorum = self.has_provider && !has_classic_member(majority);
             let (ended, time) = if can_withhold_quorum {
@@ -196,7 +202,7 @@ impl MinorityFirst {
             } else {
                 (member.ended_at, restart_without_provider(self.bounds))
             };
-            majority.members.contains(&member.id) && ended.is_some_and(|at| now < at + nanos(time))
+            has_helped(member.id) && ended.is_some_and(|at| now < at + nanos(time))
         };
         if ring.ring.seq >= majority.ring.seq
             || !ring.members.iter().any(|node| majority.members.contains(node))
