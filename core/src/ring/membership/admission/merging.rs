@@ -82,6 +82,14 @@ impl Membership {
             self.monitor.leases.on_candidate_status(from, proof.sent, &status);
         }
 
+        // The new ring's first token can reach the sender almost a rotation before this node. The sender then already
+        // counts this node as a member, which must not look like a loss of contact and abort the merge.
+        let is_on_next_ring = ring == self.ring && matches!(self.state, State::Recovery { .. });
+        if is_on_next_ring && status.members.is_empty() {
+            self.poll(from, INTEREST, now);
+            return None;
+        }
+
         if is_disjoint {
             self.on_hearsay(status.members.iter().copied(), now);
         }

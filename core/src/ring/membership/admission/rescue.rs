@@ -108,8 +108,8 @@ impl Membership {
     /// Whether the next `ring` could take over the quorum of the installed one.
     ///
     /// A lowered threshold counts only the votes of the installed ring. Other votes count towards the threshold of the
-    /// full configuration instead. The absent members know nothing of those votes, and do not step down for them. So
-    /// they must be known to have left the ring, and must be too few for a quorum of their own.
+    /// full configuration instead. The absent members know nothing of those votes, and on release 0.7.0 do not step
+    /// down for them. So they must be known to have left the ring, and must be too few for a quorum of their own.
     fn could_keep_quorum(&self, ring: &[NodeId]) -> bool {
         let rule = &self.rule;
         if rule.counts_absent_nodes() {
