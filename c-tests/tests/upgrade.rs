@@ -484,7 +484,9 @@ fn replicas_of_the_release_move_to_directories_one_by_one_once_their_daemons_are
         let daemon = Daemon::at(lab.node(node).path("/run/evensong"));
         Replica::join_with(&daemon, "counter", Counter(0), options).expect("a replica")
     };
-    assert_eq!(join(1).wait_until_ready(timeout), Err(Error::Incompatible));
+    if !supports_directories() {
+        assert_eq!(join(1).wait_until_ready(timeout), Err(Error::Incompatible));
+    }
     lab.node(1).stop();
     start(&lab, 1, Current);
     lab.wait_for_ring(&[1, 2, 3]);
@@ -528,6 +530,11 @@ fn replica_program(build: Build, path: &str) -> PathBuf {
     })
 }
 
+/// Whether the release's daemon serves replicas that have a directory, as it does from 0.7.0 on.
+fn supports_directories() -> bool {
+    release_tree().join("ipc/client/src/replica/disk").exists()
+}
+
 fn has_replica_library() -> bool {
     let has_library = release_tree().join("ffi/replica").exists();
     if !has_library {
@@ -557,7 +564,7 @@ fn a_replica_needs_a_current_daemon_only_if_it_has_a_directory() {
     if !has_replica_library() {
         return;
     }
-    if release_tree().join("ipc/client/src/replica/disk").exists() {
+    if supports_directories() {
         return c_tests::note("this release's daemon supports directories");
     }
     let daemon = Setup::default().executable(Release.daemon()).start();
