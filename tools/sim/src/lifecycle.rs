@@ -105,10 +105,25 @@ impl World {
         Some(Endpoint::new(self.knet_config(at)?, nonce, at, &self.options, self.local(at)))
     }
 
-    /// Whether all running nodes are in operational, synchronized rings that do not include this host. Only then may
-    /// the host lose its stored ring sequence number, because it could otherwise reuse a live ring id.
+    /// The longest time for which a frame is on its way.
+    pub fn frame_lifetime(&self) -> u64 {
+        let link = self.options.link;
+        // The duplicate of a reordered frame is delayed a second time.
+        let held_up = link.held_up * (u64::from(link.reorder > 0) + u64::from(link.duplicate > 0));
+        // Over knet, faults have effects until the next ping: a stale packet can displace a new one with the same
+        // sequence number, and a link that has lost a ping stays suspect. One token timeout covers that interval.
+        let ping = if self.knet.is_some() { self.totem.token.0 } else { 0 };
+        link.delay + 2 * link.jitter + held_up + ping + 1
+    }
+
+    /// Whether the frames of this host's last daemon have all arrived, and all running nodes are in operational,
+    /// synchronized rings that do not include the host. Only then may the host lose its stored ring sequence number,
+    /// because it could otherwise reuse a live ring id.
     fn is_forgotten(&self, at: usize) -> bool {
-        let id = self.hosts[at].id;
+        let Host { id, ended_at, .. } = self.hosts[at];
+        if ended_at.is_some_and(|ended| self.now < ended + self.frame_lifetime()) {
+            return false;
+        }
         let settled = |host: &Host| host.daemon.as_ref().is_none_or(|daemon| daemon.node.is_ring_operational());
         self.hosts.iter().all(settled)
             && self.checker.views.iter().filter(|view| view.alive).all(|view| {

@@ -169,7 +169,7 @@ fn play_faults(world: &mut World) -> Outcome {
         return Outcome::Ok;
     }
     // On a slow path, the token needs some rotations to renew a promise that a fault has shortened.
-    let late = last_arrival(world) + CHANGE_ROTATIONS * rotation(world);
+    let late = world.now + world.frame_lifetime() + CHANGE_ROTATIONS * rotation(world);
     world.end_faults();
     if max > 0 {
         // Limit this phase too, or the clients could queue more messages than a short run can deliver.
@@ -215,17 +215,6 @@ fn promise_wait(world: &World) -> u64 {
     let sync_ms = world.config_of(0).quorum.device.and_then(|device| device.sync_timeout_ms);
     let needed = Duration::from_millis(sync_ms.map_or(0, |ms| 12_000u64.saturating_sub(ms.into())));
     nanos(Bounds { failure: bounds.failure.max(needed.min(bounds.stall_limit)), ..bounds }.gap(Cause::Silence))
-}
-
-/// The latest arrival time of any frame sent so far.
-fn last_arrival(world: &World) -> u64 {
-    let link = world.options.link;
-    // The duplicate of a reordered frame is delayed a second time.
-    let held_up = link.held_up * (u64::from(link.reorder > 0) + u64::from(link.duplicate > 0));
-    // Over knet, faults have effects until the next ping: a stale packet can displace a new one with the same sequence
-    // number, and a link that has lost a ping stays suspect. One token timeout covers that interval.
-    let ping = if world.knet.is_some() { world.totem.token.0 } else { 0 };
-    world.now + link.delay + 2 * link.jitter + held_up + ping + 1
 }
 
 /// The time limit for all running nodes to form one ring.
