@@ -15,7 +15,7 @@ mod suspension;
 mod tests;
 mod visits;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::{NodeId, RingId};
 
@@ -140,6 +140,9 @@ pub struct Leases {
     /// form while a member is silent, so that member's removal is postponed. No promise or lease changes.
     raised: Span,
     members: BTreeMap<NodeId, Member>,
+    /// The members that have ended or moved on, and that a classic gather has included again as new nodes. This node's
+    /// quorum depends on their old promises until the next ring counts its votes, so each has the time when they lapse.
+    rejoining: BTreeMap<NodeId, Instant>,
     promises: Promises,
     /// For how long the adopted ring must withhold quorum.
     owed: Span,
@@ -216,6 +219,7 @@ impl Leases {
     pub fn clear(&mut self) -> BTreeMap<NodeId, Member> {
         self.update();
         self.terms = None;
+        self.rejoining.clear();
         self.promises.follow_token([], 0, Instant(0));
         std::mem::take(&mut self.members)
     }
@@ -225,6 +229,7 @@ impl Leases {
     /// synchronization is complete.
     pub fn on_vote_count(&mut self) {
         self.suspension.on_renewal();
+        self.rejoining.clear();
         for member in self.members.values_mut() {
             member.is_replaced = member.rejected.is_some();
         }
@@ -234,6 +239,7 @@ impl Leases {
     /// of this node's last status.
     pub fn on_synchronized(&mut self, stamp: u64) -> BTreeMap<NodeId, Member> {
         self.suspension.on_synchronized();
+        self.rejoining.clear();
         // A candidate that has been a member meanwhile no longer keeps the promise that it made as a candidate.
         self.renounce_candidates(stamp);
 
@@ -244,10 +250,20 @@ impl Leases {
     }
 
     /// A classic gather has agreed on `members`. Rejected ones among them become active again, because this node's
-    /// lease still depends on them. Those that no longer rely on this node's promises are dropped from the table
-    /// instead.
+    /// lease still depends on them. Those that no longer rely on this node's promises move from the table to
+    /// `rejoining` instead.
     pub fn reinstate(&mut self, members: &[NodeId], now: Instant) {
-        self.members.retain(|node, member| !member.released || !members.contains(node));
+        let Some(terms) = self.terms else { return };
+        for node in self.nodes(|member| member.released) {
+            if !members.contains(&node) {
+                continue;
+            }
+            let member = self.members.remove(&node).expect("the node was just found in the table");
+            if !member.is_replaced {
+                self.rejoining.insert(node, self.lapses_at(&member, terms));
+            }
+        }
+
         for node in members {
             if let Some(member) = self.members.get_mut(node).filter(|member| member.rejected.is_some()) {
                 member.rejected = None;
@@ -336,6 +352,11 @@ impl Leases {
 
     pub fn all_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut Member)> {
         self.members.iter_mut().map(|(node, member)| (*node, member))
+    }
+
+    /// The other nodes whose votes this node's quorum may depend on.
+    pub fn voters(&self) -> BTreeSet<NodeId> {
+        self.members.keys().chain(self.rejoining.keys()).copied().collect()
     }
 
     /// The members that are not rejected.
@@ -668,7 +689,8 @@ impl Leases {
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
         let needed = self.members.values().filter(|member| !member.is_replaced);
-        let first_lapse = needed.map(|member| self.lapses_at(member, terms)).min()?;
+        let member_lapses = needed.map(|member| self.lapses_at(member, terms));
+        let first_lapse = member_lapses.chain(self.rejoining.values().copied()).min()?;
 
         let held = self.held_promises(terms, rule);
         let mut lapses = Vec::from_iter(held.iter().map(|(node, until)| (*until, *node)));
@@ -693,12 +715,13 @@ impl Leases {
         // guests of a merge, then rule out no quorum.
         let is_lowered = !rule.counts_absent_nodes();
         let mut held = if is_lowered { BTreeMap::new() } else { self.from_candidates.clone() };
-        for (node, member) in self.all() {
+        let from_members = self.all().map(|(node, member)| (node, self.held_until(member, terms)));
+        for (node, promised) in from_members.chain(self.rejoining.clone()) {
             if is_lowered && rule.has_quorum_without(node) {
                 continue;
             }
             let until = held.entry(node).or_default();
-            *until = self.held_until(member, terms).max(*until);
+            *until = promised.max(*until);
         }
         held
     }

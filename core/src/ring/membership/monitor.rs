@@ -523,7 +523,7 @@ impl Monitor {
     /// By when this node must have given up quorum after its lease expired at `expiry`; `None` if its ring could not be
     /// quorate anyway.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
-        let nodes = Vec::from_iter(self.leases.all().map(|(node, _)| node).chain([scene.env.me]));
+        let nodes = Vec::from_iter(self.leases.voters().into_iter().chain([scene.env.me]));
         if !scene.rule.could_be_quorate(&nodes) {
             return None;
         }
