@@ -78,7 +78,10 @@ impl Membership {
         if proof.is_answer && !renounces {
             self.promise_to_host((from, run), ring, proof.sent, now);
         }
-        if self.rank_flags() != 0 {
+        // A candidate's promise only rules out rings that are yet to form. Once the lease has expired, a quorate ring
+        // may have formed already, and may still count the vote of that candidate.
+        let is_promise = status.promise_ms > 0 && self.rank_flags() != 0;
+        if is_promise && self.monitor.leases.is_valid(env.me, &self.rule, now) {
             self.monitor.leases.on_candidate_status(from, proof.sent, &status);
         }
 
