@@ -278,7 +278,7 @@ impl<M> Ordering<M> {
     pub fn count_missing(&mut self, last: Seq, took: Option<Span>, position: TokenPosition, env: &Env) -> Loss {
         let miss_count = env.config.miss_count_const.max(position.visits_ahead() + 1);
         self.request_after = match took {
-            Some(took) if env.is_all_evensong() => request_after(took, miss_count),
+            Some(took) if env.is_all_evensong() => request_after(took, position, miss_count),
             _ => miss_count,
         };
 
@@ -748,7 +748,24 @@ fn next_hop(mcast: Mcast, view: View<'_>, env: &Env) -> Option<NodeId> {
 
 /// The number of visits after which a missing frame is requested. `miss_count_const` exists to give a late frame time
 /// to arrive, and slow rotations give it that time in fewer visits.
-fn request_after(rotation: Span, miss_count: u32) -> u32 {
+///
+/// A host's queue can let the token overtake frames once more than their sender intends. Only then does the token's aru
+/// tell the sender to hold the token back, so no frame is requested before the visit after that one.
+fn request_after(rotation: Span, position: TokenPosition, miss_count: u32) -> u32 {
+    let least = position.visits_ahead() + 2;
     let visits = (u64::from(miss_count) * DELAY_TARGET.0).div_ceil(rotation.0.max(1));
-    visits.max(2).min(miss_count.into()) as u32
+    visits.max(least.into()).min(miss_count.into()) as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_token_may_overtake_a_frame_once_more_than_intended() {
+        let slow = Span::from_millis(100);
+        assert_eq!(request_after(slow, TokenPosition::BehindFrames, 5), 2);
+        assert_eq!(request_after(slow, TokenPosition::AheadOfFrames, 5), 3);
+        assert_eq!(request_after(Span::from_millis(1), TokenPosition::AheadOfFrames, 5), 5);
+    }
 }
