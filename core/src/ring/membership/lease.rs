@@ -15,7 +15,7 @@ mod suspension;
 mod tests;
 mod visits;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use evensong_proto::ids::{NodeId, RingId};
 
@@ -141,8 +141,8 @@ pub struct Leases {
     raised: Span,
     members: BTreeMap<NodeId, Member>,
     /// The members that have ended or moved on, and that a classic gather has included again as new nodes. This node's
-    /// quorum depends on their old promises until the next ring counts its votes, so each has the time when they lapse.
-    rejoining: BTreeMap<NodeId, Instant>,
+    /// quorum depends on their old promises until the next ring counts its votes.
+    rejoining: BTreeMap<NodeId, Member>,
     promises: Promises,
     /// For how long the adopted ring must withhold quorum.
     owed: Span,
@@ -253,18 +253,10 @@ impl Leases {
     /// lease still depends on them. Those that no longer rely on this node's promises move from the table to
     /// `rejoining` instead.
     pub fn reinstate(&mut self, members: &[NodeId], now: Instant) {
-        let Some(terms) = self.terms else { return };
-        for node in self.nodes(|member| member.released) {
-            if !members.contains(&node) {
-                continue;
-            }
-            let member = self.members.remove(&node).expect("the node was just found in the table");
-            if !member.is_replaced {
-                self.rejoining.insert(node, self.lapses_at(&member, terms));
-            }
-        }
-
         for node in members {
+            if self.get(*node).is_some_and(|member| member.released) {
+                self.rejoining.extend(self.members.remove_entry(node));
+            }
             if let Some(member) = self.members.get_mut(node).filter(|member| member.rejected.is_some()) {
                 member.rejected = None;
                 member.reinstated = true;
@@ -354,9 +346,9 @@ impl Leases {
         self.members.iter_mut().map(|(node, member)| (*node, member))
     }
 
-    /// The other nodes whose votes this node's quorum may depend on.
-    pub fn voters(&self) -> BTreeSet<NodeId> {
-        self.members.keys().chain(self.rejoining.keys()).copied().collect()
+    /// The members whose promises this node's quorum may depend on. A rejoining node can be listed twice.
+    pub fn voters(&self) -> impl Iterator<Item = (NodeId, &Member)> {
+        self.members.iter().chain(&self.rejoining).map(|(node, member)| (*node, member))
     }
 
     /// The members that are not rejected.
@@ -688,9 +680,8 @@ impl Leases {
     /// side could not be quorate, but all other nodes together could.
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
-        let needed = self.members.values().filter(|member| !member.is_replaced);
-        let member_lapses = needed.map(|member| self.lapses_at(member, terms));
-        let first_lapse = member_lapses.chain(self.rejoining.values().copied()).min()?;
+        let needed = self.voters().filter(|(_, member)| !member.is_replaced);
+        let first_lapse = needed.map(|(_, member)| self.lapses_at(member, terms)).min()?;
 
         let held = self.held_promises(terms, rule);
         let mut lapses = Vec::from_iter(held.iter().map(|(node, until)| (*until, *node)));
@@ -715,13 +706,12 @@ impl Leases {
         // guests of a merge, then rule out no quorum.
         let is_lowered = !rule.counts_absent_nodes();
         let mut held = if is_lowered { BTreeMap::new() } else { self.from_candidates.clone() };
-        let from_members = self.all().map(|(node, member)| (node, self.held_until(member, terms)));
-        for (node, promised) in from_members.chain(self.rejoining.clone()) {
+        for (node, member) in self.voters() {
             if is_lowered && rule.has_quorum_without(node) {
                 continue;
             }
             let until = held.entry(node).or_default();
-            *until = promised.max(*until);
+            *until = self.held_until(member, terms).max(*until);
         }
         held
     }
@@ -738,6 +728,16 @@ impl Leases {
     /// Makes a promise to `host`, a member of the ring `ring_seq`, which this node wants to join.
     pub fn promise_as_candidate(&mut self, host: (NodeId, Incarnation), ring_seq: u64, until: Instant, now: Instant) {
         self.promises.promise_as_candidate(host, ring_seq, until, now);
+    }
+
+    /// See [`Promises::has_promised_as_member`].
+    pub fn has_promised_as_member(&self, node: NodeId, now: Instant) -> bool {
+        self.promises.has_promised_as_member(node, now)
+    }
+
+    /// See [`Promises::holders`].
+    pub fn holders(&self, now: Instant) -> Vec<NodeId> {
+        self.promises.holders(now)
     }
 
     /// See [`Promises::on_host_status`].

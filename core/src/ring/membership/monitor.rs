@@ -523,8 +523,8 @@ impl Monitor {
     /// By when this node must have given up quorum after its lease expired at `expiry`; `None` if its ring could not be
     /// quorate anyway.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
-        let nodes = Vec::from_iter(self.leases.voters().into_iter().chain([scene.env.me]));
-        if !scene.rule.could_be_quorate(&nodes) {
+        let nodes = BTreeSet::from_iter(self.leases.voters().map(|(node, _)| node).chain([scene.env.me]));
+        if !scene.rule.could_be_quorate(&Vec::from_iter(nodes)) {
             return None;
         }
         let time = if scene.env.rules.on(Mutation::MinorityRing) { terms.margin() / 2 } else { Span::ZERO };

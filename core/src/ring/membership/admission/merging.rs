@@ -75,13 +75,10 @@ impl Membership {
         // Either node may be a candidate of the other's ring, and so make promises to it.
         let renounces = status.flags & (flag::PROTECTED | flag::QUORATE) == 0;
         self.monitor.leases.on_host_status(from, run, renounces);
-        if proof.is_answer && !renounces {
+        if proof.is_answer && !renounces && !self.may_count_without(from, now) {
             self.promise_to_host((from, run), ring, proof.sent, now);
         }
-        // A candidate's promise only rules out rings that are yet to form. Once the lease has expired, a quorate ring
-        // may have formed already, and may still count the vote of that candidate.
-        let is_promise = status.promise_ms > 0 && self.rank_flags() != 0;
-        if is_promise && self.monitor.leases.is_valid(env.me, &self.rule, now) {
+        if self.rank_flags() != 0 {
             self.monitor.leases.on_candidate_status(from, proof.sent, &status);
         }
 
@@ -222,6 +219,24 @@ impl Membership {
             let until = now + CANDIDATE_PROMISE + delay;
             self.monitor.leases.promise_as_candidate((host, run), ring.seq, until, now);
         }
+    }
+
+    /// Whether a ring without `host` may still be quorate with this node's vote, because a member of it holds a promise
+    /// of this node or of its previous daemon. A promise to `host` would then let a second ring count the same vote.
+    ///
+    /// The members that `host` lists prove nothing, because it may have been paused during its own removal. Each holder
+    /// must itself report a ring with `host`, unless this node's promise as a fellow member of `host` still lasts. That
+    /// promise has kept this node out of every quorate ring without `host`.
+    fn may_count_without(&self, host: NodeId, now: Instant) -> bool {
+        if self.monitor.leases.has_promised_as_member(host, now) {
+            return false;
+        }
+        let is_with_host = |node: NodeId| {
+            let candidacy = &self.peers[node].candidacy;
+            candidacy.contact(now).is_some() && candidacy.members.contains(&host)
+        };
+        let holders = self.monitor.leases.holders(now);
+        holders.into_iter().any(|node| node != host && !self.shares_ring(node) && !is_with_host(node))
     }
 
     /// Whether this node and its ring can join another one.

@@ -277,6 +277,20 @@ impl Promises {
         Some(promise.until)
     }
 
+    /// Whether `node` holds a promise from a ring with this daemon, or any promise of the previous daemon.
+    pub fn has_promised_as_member(&self, node: NodeId, now: Instant) -> bool {
+        let made = self.made.get(&node).map(|promise| self.end_of(promise));
+        let inherited = self.inherited.get(&node).copied();
+        made.max(inherited).is_some_and(|end| end > now)
+    }
+
+    /// The nodes that may still rely on a promise of this daemon or of the previous one.
+    pub fn holders(&self, now: Instant) -> Vec<NodeId> {
+        let inherited = self.inherited.iter().map(|(node, until)| (*node, *until));
+        let open = self.ends().chain(inherited).filter(|(_, end)| *end > now);
+        open.map(|(node, _)| node).collect()
+    }
+
     fn ends(&self) -> impl Iterator<Item = (NodeId, Instant)> + '_ {
         let made = self.made.iter().map(|(node, promise)| (*node, self.end_of(promise)));
         made.chain(self.as_candidate.iter().map(|(node, promise)| (*node, promise.until)))

@@ -104,14 +104,9 @@ impl Leases {
 
     /// Ends that suspension if the members have renewed the lease.
     pub fn step_up(&mut self, me: NodeId, rule: &QuorumRule, now: Instant) {
-        if self.suspension.is_active() && self.is_valid(me, rule, now) {
+        if self.suspension.is_active() && self.expiry(me, rule).is_none_or(|expiry| expiry > now) {
             self.suspension.on_renewal();
         }
-    }
-
-    /// Whether this node's lease has not expired.
-    pub fn is_valid(&self, me: NodeId, rule: &QuorumRule, now: Instant) -> bool {
-        self.expiry(me, rule).is_none_or(|expiry| expiry > now)
     }
 
     pub fn next_timer(&self) -> Timer {
