@@ -379,6 +379,15 @@ impl World {
         self.put(client, len, groups, safe, |payload| Request::EvsMcastGroups { guarantee, groups: list, payload });
     }
 
+    /// Whether a client of a running daemon has yet to send fragments of a large message.
+    pub(crate) fn has_unfinished_message(&self) -> bool {
+        self.clients.iter().any(|client| {
+            let host = &self.hosts[client.host];
+            let is_connected = host.life == client.life && host.daemon.is_some();
+            is_connected && client.state == State::Member && client.fragments.0 > 0
+        })
+    }
+
     /// Sends the next fragment of a large cpg message, or starts such a message.
     fn send_fragment(&mut self, client: usize, guarantee: Guarantee, safe: bool) {
         let (left, total) = self.clients[client].fragments;

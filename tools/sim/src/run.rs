@@ -285,13 +285,13 @@ pub fn settle(world: &mut World, within: Span) -> Outcome {
     }
 }
 
-/// Lets the daemons send what they have queued. No check waits for the messages of a process that has disconnected, but
-/// its leave is queued behind them.
+/// Lets the clients complete their large messages, and the daemons send what they have queued. No check waits for the
+/// messages of a process that has disconnected, but its leave is queued behind them.
 fn await_queued_messages(world: &mut World) {
     let end = world.now + bound(world).0;
     while world.wrong.is_none() && world.now < end {
         let mut daemons = world.hosts.iter().filter_map(|host| host.daemon.as_ref());
-        if daemons.all(|daemon| daemon.node.is_flushed()) {
+        if daemons.all(|daemon| daemon.node.is_flushed()) && !world.has_unfinished_message() {
             return;
         }
         world.run_until(world.now + 50 * MILLI);
