@@ -150,6 +150,9 @@ impl Scene {
     fn work(&mut self, fault: Option<&Fault>) -> Outcome {
         self.token += 1;
         self.lab.configure(Scene::config(self.token));
+        // The members get their orders first, because some faults end the daemon and its clients at once.
+        let living = self.group.living();
+        self.group.talk(&living, 2, 100);
         let file = tempfile::NamedTempFile::new_in(stage::scratch()).expect("the scratch directory is writable");
         let inject = |call: &str, when: &str| {
             let errno = fault.map(Fault::errno).expect("a fault");
@@ -167,8 +170,6 @@ impl Scene {
             None => (Vec::new(), None),
         };
         let (mut tracer, pid) = (self.trace(file.path(), &options), self.node().pid());
-        let living = self.group.living();
-        self.group.talk(&living, 2, 100);
         let newcomer = self.group.add(self.lab.node(1));
         let mut commands =
             vec![self.command("sbin/corosync-cfgtool", &["-R"]), self.command("bin/corosync-blackbox", &[])];
