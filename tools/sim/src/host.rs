@@ -11,6 +11,7 @@ use evensong_core::run::Run;
 use evensong_core::time::Instant;
 use evensong_proto::ids::NodeId;
 
+use crate::check::Checker;
 use crate::contract::Libknet;
 use crate::faults::Trap;
 use crate::knet::Endpoint;
@@ -232,11 +233,14 @@ impl Host {
         !self.plain && !self.incapable
     }
 
-    /// Keeps a record for the next daemon.
-    pub fn store(&mut self, record: Output, now: u64) {
+    /// Keeps a record for the next daemon, and shows a quorum memory to the `checker`.
+    pub fn store(&mut self, record: Output, checker: &mut Checker, now: u64) {
         match record {
             Output::StorePromises(promises) => self.saved_promises = Some((Instant(self.clock.local(now)), *promises)),
-            Output::StoreQuorumMemory(memory) => self.quorum_memory = Some(*memory),
+            Output::StoreQuorumMemory(memory) => {
+                checker.on_quorum_memory(&memory);
+                self.quorum_memory = Some(*memory);
+            }
             Output::StoreExpectedVotes { votes } => self.votes = votes,
             _ => unreachable!("only records are stored"),
         }

@@ -765,7 +765,7 @@ impl World {
                 Ok(())
             }
             Output::StorePromises(_) | Output::StoreQuorumMemory(_) | Output::StoreExpectedVotes { .. } => {
-                return host.store(output, self.now);
+                return host.store(output, checker, self.now);
             }
             Output::ControlEvent { to: OBSERVER, event } => self.saf.on_verdict(at, &event, checker),
             Output::Reply { client: OBSERVER | OPERATOR, .. } => Ok(()),

@@ -11,6 +11,7 @@ mod splits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use evensong_core::config::QuorumMemory;
 use evensong_core::service::votequorum::settings::Settings;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
@@ -83,6 +84,13 @@ impl Checker {
     /// Records that a host's new daemon does not know the latest quorate ring of the daemons before it.
     pub fn on_lost_memory(&mut self, host: usize) {
         self.verdicts.splits.on_lost_memory((self.views[host].node, self.views[host].life));
+    }
+
+    /// Inspects the memory that a host stores.
+    pub fn on_quorum_memory(&mut self, memory: &QuorumMemory) {
+        if let (Some(ring), Some(_)) = (&memory.quorate, memory.lowered_votes) {
+            self.verdicts.splits.on_lowered_threshold(ring.seq);
+        }
     }
 
     /// Records that a host has committed to the ring `seq`.

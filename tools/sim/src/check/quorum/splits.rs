@@ -4,7 +4,7 @@
 //! Such a pair is a *split*, and a ring that was quorate on some member is a *primary*. A condition other than
 //! `two_node` excuses splits only until a ring of all nodes is quorate on every node. A client cannot see when
 //! `last_man_standing_window` expires, so the checker assumes that any primary that lacks a node may have lowered the
-//! votes needed for quorum.
+//! votes needed for quorum. A ring that withholds quorum can lower them too, which only its stored memory shows.
 //!
 //! A node's memory of its latest primary must survive a restart and a boot. So only a daemon that starts without its
 //! state directory, or one that emulates corosync, can excuse a split by what it has forgotten.
@@ -49,9 +49,15 @@ pub struct Splits {
     found: BTreeSet<(usize, usize)>,
     /// The daemons that have started without the memory of their predecessors.
     amnesic: BTreeSet<Incarnation>,
+    /// The sequence numbers of the rings that have stored a lowered threshold.
+    lowered: BTreeSet<u64>,
 }
 
 impl Splits {
+    pub fn on_lowered_threshold(&mut self, ring_seq: u64) {
+        self.lowered.insert(ring_seq);
+    }
+
     pub fn on_lost_memory(&mut self, daemon: Incarnation) {
         self.amnesic.insert(daemon);
     }
@@ -116,11 +122,22 @@ impl Splits {
         // votes needed for quorum. With `wait_for_all`, a member of that primary must also have gone directly to a ring
         // that lost some members and gained others (`regrouped`).
         let may_have_lowered = |at: usize| settings.last_man_standing && at != one && at != other;
+        let lowers_freely = settings.last_man_standing && !settings.wait_for_all;
         settings.two_node
+            || lowers_freely && self.has_lowered_in_silence(since, one, other)
             || partial.any(|at| {
                 may_have_lowered(at) && (!settings.wait_for_all || self.primaries[at].regrouped)
                     || self.follows_forgotten_primary(at, options, settings)
             })
+    }
+
+    /// Whether a ring that never reported quorum has lowered its threshold after the primary `since`, and before one of
+    /// the two primaries of a split.
+    fn has_lowered_in_silence(&self, since: usize, one: usize, other: usize) -> bool {
+        let seq_of = |at: usize| self.primaries[at].ring.seq;
+        let period = seq_of(since)..seq_of(one).max(seq_of(other));
+        let is_reported = |seq: u64| self.primaries.iter().any(|primary| primary.ring.seq == seq);
+        self.lowered.iter().any(|seq| period.contains(seq) && !is_reported(*seq))
     }
 
     /// Whether this primary can owe its quorum to a lost memory. That requires quorum options that depend on the members'
@@ -156,10 +173,14 @@ mod tests {
     use super::*;
 
     /// Whether the splits of a history of five nodes are documented. In `history`, `123` is a quorate ring of nodes 1,
-    /// 2 and 3, `r1` is a restart of node 1, and `w1` is one with a wiped state directory.
+    /// 2 and 3, `r1` is a restart of node 1, and `w1` is one with a wiped state directory. `l` is a ring that lowers its
+    /// threshold while it withholds quorum.
     fn is_excused(options: &QuorumOptions, history: &str) -> bool {
         let (mut splits, mut lives) = (Splits::default(), [0; 6]);
         for (seq, step) in (0..).zip(history.split(' ')) {
+            if step == "l" {
+                splits.on_lowered_threshold(seq);
+            }
             let nodes = step.chars().filter_map(|digit| digit.to_digit(10));
             let is_restart = step.starts_with(['r', 'w']);
             nodes.clone().for_each(|node| lives[node as usize] += u32::from(is_restart));
@@ -201,6 +222,9 @@ mod tests {
         let options = |wait| QuorumOptions { last_man_standing: true, wait_for_all: Some(wait), ..Default::default() };
         assert!(is_excused(&options(false), "12345 1234 123 12 3"));
         assert!(!is_excused(&options(false), "12345 12 345"));
+        assert!(is_excused(&options(false), "12345 l 12 345"));
+        assert!(!is_excused(&options(false), "1234 l 12345 12 345"), "a ring of all nodes must end the excuse");
+        assert!(!is_excused(&options(true), "12345 l 12 345"));
         // Node 3 may have left the ring 123 just before `last_man_standing_window` expired on it.
         assert!(is_excused(&options(true), "12345 123 12 345"), "node 3's regrouping must excuse the split");
         assert!(!is_excused(&options(true), "12345 1234 123 12 3"));
