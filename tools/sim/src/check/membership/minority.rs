@@ -11,7 +11,8 @@
 //!
 //! The exceptions, for a node that is quorate in the ring *R*:
 //!
-//! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring (docs/concepts/QUORUM.md).
+//! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring, or with a majority that this
+//!    ring only extends. `Splits` checks that docs/concepts/QUORUM.md lists the cause of two such separate rings.
 //! 2. *R* or a later ring of the node has a member without fast membership.
 //! 3. The node's daemon is paused, or has resumed within the time that the contract allows.
 //! 4. The node has installed a later ring, and waits for its quorum device.
@@ -49,6 +50,8 @@ pub struct MinorityFirst {
     /// For each host, the latest majority ring. The entry is `None` if the host is a member of that ring, or if there
     /// has been no majority ring yet.
     omitted_by: Vec<Option<Majority>>,
+    /// The configurations of all majority rings so far.
+    majorities: Vec<usize>,
     /// The rings that have a majority of the votes but withhold quorum, and those that may win a tie. Such a ring
     /// counts as a majority only after it has reported quorum.
     suspended: Vec<usize>,
@@ -78,6 +81,7 @@ impl MinorityFirst {
             waits_for_all: false,
             seen: 0,
             omitted_by: vec![None; ids.len()],
+            majorities: Vec::new(),
             suspended: Vec::new(),
         };
         if !quorum.votequorum {
@@ -105,6 +109,15 @@ impl MinorityFirst {
 
     fn may_win_tie(&self, config: &Config) -> bool {
         self.has_tie_breaker && self.votes_of(config) == self.expected / 2
+    }
+
+    /// Exception 1, for the configurations of the ring *R* and of the majority. A node that moves from *R* to a side
+    /// which is quorate already begins no new split, and must not cost that side its quorum.
+    fn is_separate(&self, checker: &Checker, ring: usize, majority: usize) -> bool {
+        let members_of = |config: usize| &checker.configs[config].members;
+        let is_disjoint = |config: usize| !members_of(config).iter().any(|node| members_of(ring).contains(node));
+        let is_extended = |config: usize| members_of(config).iter().all(|node| members_of(majority).contains(node));
+        self.majorities.iter().any(|config| *config > ring && is_disjoint(*config) && is_extended(*config))
     }
 
     /// Exception 6.
@@ -156,6 +169,7 @@ impl MinorityFirst {
     }
 
     fn add_majority(&mut self, checker: &Checker, hosts: &[Host], majority: Majority) -> Checked {
+        self.majorities.push(majority.config);
         for (at, host) in hosts.iter().enumerate() {
             self.omitted_by[at] = (!checker.configs[majority.config].members.contains(&host.id)).then_some(majority);
             self.check_host(checker, hosts, at, majority.installed_at)?;
@@ -205,7 +219,7 @@ impl MinorityFirst {
             has_helped(member.id) && ended.is_some_and(|at| now < at + nanos(time))
         };
         if ring.ring.seq >= majority.ring.seq
-            || !ring.members.iter().any(|node| majority.members.contains(node))
+            || self.is_separate(checker, earlier, later)
             || checker.configs[earlier..].iter().any(is_classic)
             || host.paused_until.is_some_and(|until| now < grace_end(until))
             || hosts.iter().any(has_void_promises)
