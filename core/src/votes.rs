@@ -33,6 +33,8 @@ pub struct QuorumRule {
     pub quorate_members: Option<Vec<NodeId>>,
     /// Whether the provider's count gives this node's ring quorum, even if that is suspended.
     pub has_votes: bool,
+    /// The sequence number of the latest ring with this node that was or may have been quorate; 0 if it knows of none.
+    pub latest_quorate_seq: u64,
 }
 
 impl QuorumRule {

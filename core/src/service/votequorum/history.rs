@@ -151,6 +151,11 @@ impl History {
         std::iter::once(&self.primary).chain(&self.interrupted)
     }
 
+    /// The ring sequence number of the newest candidate; 0 if there is none.
+    pub fn latest_seq(&self) -> u64 {
+        self.candidates().filter_map(|primary| primary.epoch.seq()).max().unwrap_or(0)
+    }
+
     /// Records a ring that may have become quorate on other members.
     pub fn interrupt(&mut self, ring: Primary) {
         self.interrupted.retain(|earlier| earlier.members != ring.members);

@@ -145,6 +145,7 @@ impl Votequorum {
                 Vec::new()
             }),
             has_votes: self.state.quorate,
+            latest_quorate_seq: self.state.history.latest_seq(),
         }
     }
 

@@ -75,7 +75,7 @@ impl Membership {
         // Either node may be a candidate of the other's ring, and so make promises to it.
         let renounces = status.flags & (flag::PROTECTED | flag::QUORATE) == 0;
         self.monitor.leases.on_host_status(from, run, renounces);
-        if proof.is_answer && !renounces && !self.may_count_without(from, now) {
+        if proof.is_answer && !renounces && self.may_support(from, ring, now) {
             self.promise_to_host((from, run), ring, proof.sent, now);
         }
         if self.rank_flags() != 0 {
@@ -219,6 +219,16 @@ impl Membership {
             let until = now + CANDIDATE_PROMISE + delay;
             self.monitor.leases.promise_as_candidate((host, run), ring.seq, until, now);
         }
+    }
+
+    /// Whether this node's vote may keep up the lease of `host`, which is on `ring`.
+    ///
+    /// A host that was paused can have missed a later quorate ring. That ring may have moved the tie-breaker or lowered
+    /// the threshold, so that a part of it stays quorate even without this node. The host counts by the rule of its own
+    /// ring, and cannot see that.
+    fn may_support(&self, host: NodeId, ring: RingId, now: Instant) -> bool {
+        let is_superseded = ring.seq < self.rule.latest_quorate_seq;
+        !is_superseded && !self.may_count_without(host, now)
     }
 
     /// Whether a ring without `host` may still be quorate with this node's vote, because a member of it holds a promise
