@@ -11,8 +11,8 @@
 //!
 //! The exceptions, for a node that is quorate in the ring *R*:
 //!
-//! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring, or with a majority that this
-//!    ring only extends. `Splits` checks that docs/concepts/QUORUM.md lists the cause of two such separate rings.
+//! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring (docs/concepts/QUORUM.md).
+//!    With `last_man_standing` and without `wait_for_all`, the same holds if that ring only extends such a majority.
 //! 2. *R* or a later ring of the node has a member without fast membership.
 //! 3. The node's daemon is paused, or has resumed within the time that the contract allows.
 //! 4. The node has installed a later ring, and waits for its quorum device.
@@ -117,6 +117,9 @@ impl MinorityFirst {
         let members_of = |config: usize| &checker.configs[config].members;
         let is_disjoint = |config: usize| !members_of(config).iter().any(|node| members_of(ring).contains(node));
         let is_extended = |config: usize| members_of(config).iter().all(|node| members_of(majority).contains(node));
+        if !self.has_last_man_standing || self.waits_for_all {
+            return is_disjoint(majority);
+        }
         self.majorities.iter().any(|config| *config > ring && is_disjoint(*config) && is_extended(*config))
     }
 
