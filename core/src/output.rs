@@ -1,6 +1,7 @@
 //! All effects that a node asks of its *caller*, which is the daemon or the simulator. The caller drains them after
 //! every input, and carries them out in order.
 
+use std::panic::Location;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -334,4 +335,14 @@ pub struct LogEvent {
     pub subsystem: &'static str,
     /// The text.
     pub text: String,
+    /// Where the line was written, for `logging.fileline`.
+    pub source: &'static Location<'static>,
+}
+
+impl LogEvent {
+    /// A line whose source is the caller. A function that only passes a line on needs `#[track_caller]` too.
+    #[track_caller]
+    pub fn new(level: LogLevel, subsystem: &'static str, text: String) -> LogEvent {
+        LogEvent { level, subsystem, text, source: Location::caller() }
+    }
 }

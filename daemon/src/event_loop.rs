@@ -64,7 +64,7 @@ use evensong_core::config::{Inherited, QuorumMemory};
 use evensong_core::input::Input;
 use evensong_core::map::Map;
 use evensong_core::node::Node;
-use evensong_core::output::LogLevel;
+use evensong_core::output::{LogEvent, LogLevel};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent};
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
@@ -120,7 +120,12 @@ const SPIN_POLL: Duration = Duration::from_micros(2);
 /// Services of the daemon process that the loop uses: logging, persistent state and the sentinel.
 pub trait Environment {
     /// Writes one line to the log.
-    fn log(&mut self, level: LogLevel, subsystem: &'static str, text: &str);
+    fn write_log(&mut self, event: LogEvent);
+    /// Writes a line whose source is the caller.
+    #[track_caller]
+    fn log(&mut self, level: LogLevel, subsystem: &'static str, text: &str) {
+        self.write_log(LogEvent::new(level, subsystem, text.to_owned()));
+    }
     /// Reports that the daemon is ready for clients.
     fn ready(&mut self) -> io::Result<()>;
     /// Starts the sentinel process of this node.
@@ -415,7 +420,7 @@ impl<S: Environment> EventLoop<S> {
             self.env.store_quorum_memory(&memory);
         }
         for event in effects.log.drain(..) {
-            self.env.log(event.level, event.subsystem, &event.text);
+            self.env.write_log(event);
         }
         if let Some((reason, stop)) = effects.shutdown.take() {
             self.env.log(LogLevel::Notice, "MAIN", &format!("Shutting down: {reason}"));

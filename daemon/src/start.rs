@@ -9,7 +9,7 @@ use evensong_core::config::{Inherited, QuorumMemory};
 use evensong_core::input::{Input, MapEdit};
 use evensong_core::map::Map;
 use evensong_core::node::Node;
-use evensong_core::output::LogLevel;
+use evensong_core::output::{LogEvent, LogLevel};
 use evensong_core::time::Instant;
 use evensong_proto::text::printable;
 use evensong_proto::{Value, COROSYNC_VERSION, DEFAULT_RUN_DIR};
@@ -215,7 +215,7 @@ struct Process {
 }
 
 impl Environment for Process {
-    fn log(&mut self, level: LogLevel, subsystem: &'static str, text: &str) {
+    fn write_log(&mut self, LogEvent { level, subsystem, text, source }: LogEvent) {
         let level = match level {
             LogLevel::Error => Level::Error,
             LogLevel::Warning => Level::Warning,
@@ -224,7 +224,7 @@ impl Environment for Process {
             LogLevel::Debug => Level::Debug,
         };
         let known = Subsystem::ALL.into_iter().find(|known| known.name() == subsystem);
-        log::log(level, known.unwrap_or(Subsystem::Main), text);
+        log::log_from(level, known.unwrap_or(Subsystem::Main), text, source);
     }
 
     fn ready(&mut self) -> std::io::Result<()> {

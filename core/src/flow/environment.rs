@@ -59,8 +59,9 @@ impl Environment<'_> {
     }
 
     /// Logs a warning.
+    #[track_caller]
     pub fn warn(&mut self, text: String) {
-        self.outputs.push_back(Output::Log(Box::new(LogEvent { level: LogLevel::Warning, subsystem: "IPC", text })));
+        self.outputs.push_back(Output::Log(Box::new(LogEvent::new(LogLevel::Warning, "IPC", text))));
     }
 
     fn cpg_group(&self, client: ClientId) -> Option<GroupKey> {

@@ -132,11 +132,12 @@ impl Monitor<'_> {
     }
 
     #[cold]
+    #[track_caller]
     fn log(&mut self, notice: Notice, diagnosis: Option<Diagnosis>, ended: &str) {
         let (level, text) = match (notice, diagnosis) {
             (Notice::Raised, Some(Diagnosis { what, advice, .. })) => (LogLevel::Warning, format!("{what}. {advice}")),
             _ => (LogLevel::Notice, ended.to_owned()),
         };
-        self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem: "MAIN", text })));
+        self.outputs.push_back(Output::Log(Box::new(LogEvent::new(level, "MAIN", text))));
     }
 }

@@ -70,8 +70,9 @@ impl Shared {
         self.outputs.push_back(Output::Reply { client, reply: Box::new(Reply::from(answer)) });
     }
 
+    #[track_caller]
     pub fn log(&mut self, level: LogLevel, subsystem: &'static str, text: String) {
-        self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem, text })));
+        self.outputs.push_back(Output::Log(Box::new(LogEvent::new(level, subsystem, text))));
     }
 
     /// Records that a message of `origin` was dropped, because it could not be decoded.

@@ -237,12 +237,14 @@ pub fn successor(members: &[NodeId], me: NodeId) -> NodeId {
     members.iter().find(|node| **node > me).or(members.first()).copied().unwrap_or(me)
 }
 
+#[track_caller]
 pub fn log(outputs: &mut Outputs, level: LogLevel, text: String) {
-    outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem: "TOTEM", text })));
+    outputs.push_back(Output::Log(Box::new(LogEvent::new(level, "TOTEM", text))));
 }
 
 /// Logs a line, if there is one.
 #[inline]
+#[track_caller]
 pub fn log_any(outputs: &mut Outputs, level: LogLevel, line: Option<String>) {
     if let Some(text) = line {
         log(outputs, level, text);

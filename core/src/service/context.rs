@@ -156,8 +156,9 @@ impl Context<'_> {
     }
 
     /// Writes a line to the log.
+    #[track_caller]
     pub fn log(&mut self, level: LogLevel, subsystem: &'static str, text: String) {
-        self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem, text })));
+        self.outputs.push_back(Output::Log(Box::new(LogEvent::new(level, subsystem, text))));
     }
 }
 

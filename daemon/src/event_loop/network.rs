@@ -243,7 +243,7 @@ impl<S: Environment> EventLoop<S> {
             // comes with an event.
             self.outdate_sentinel();
             match event {
-                Event::Log { level, subsystem, text } => self.env.log(level, subsystem, &text),
+                Event::Log(event) => self.env.write_log(event),
                 Event::Foreign { node, protocol } => {
                     self.input(Input::Map(vec![stats::foreign_protocol(node, protocol)]))
                 }

@@ -65,6 +65,7 @@ fn admit(topic: Topic) -> bool {
 }
 
 /// Writes a line. `text` is called only if the topic is on and within its rate limit.
+#[track_caller]
 pub fn write(topic: Topic, text: impl FnOnce() -> String) {
     if admit(topic) {
         let Appearance { level, subsystem, .. } = appearance(topic);
@@ -74,12 +75,13 @@ pub fn write(topic: Topic, text: impl FnOnce() -> String) {
 
 /// The line for an event of the core, if it is to be written. The caller queues it behind the core's earlier lines.
 #[cold]
+#[track_caller]
 pub fn line(event: &DebugEvent) -> Option<LogEvent> {
     let topic = event.topic();
     if !admit(topic) {
         return None;
     }
-    Some(LogEvent { level: LogLevel::Debug, subsystem: appearance(topic).subsystem.name(), text: event.to_string() })
+    Some(LogEvent::new(LogLevel::Debug, appearance(topic).subsystem.name(), event.to_string()))
 }
 
 /// What becomes of a line.

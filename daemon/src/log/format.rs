@@ -5,6 +5,7 @@
 //! - system log: `<PRI>Nov 30 23:16:12 program[PID]:   [MAIN  ] text`
 
 use std::fmt::Write;
+use std::panic::Location;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use evensong_proto::text::printable;
@@ -25,8 +26,8 @@ pub struct Record {
     pub time: SystemTime,
     /// The message text.
     pub text: String,
-    /// Module, file and line of the source.
-    pub source: (&'static str, &'static str, u32),
+    /// Where it was written.
+    pub source: &'static Location<'static>,
 }
 
 /// The options for the format of a line, and the parts that are the same in every line.
@@ -87,17 +88,24 @@ impl Format {
     fn body(&self, line: &mut String, record: &Record) {
         // Writing to a string cannot fail, here and above.
         let _ = write!(line, "[{:<6}] ", record.subsystem.name());
-        let (module, file, number) = record.source;
+        let file = record.source.file();
+        let number = record.source.line();
         match (self.fileline, self.module) {
-            (true, true) => write!(line, "{file}:{module}:{number} "),
+            (true, true) => write!(line, "{file}:{}:{number} ", module_of(file)),
             (true, false) => write!(line, "{file}:{number} "),
-            (false, true) => write!(line, "{module} "),
+            (false, true) => write!(line, "{} ", module_of(file)),
             (false, false) => Ok(()),
         }
         .unwrap_or_default();
         // Escape control characters, so that a message is always one line.
         line.push_str(&printable(record.text.trim_end()));
     }
+}
+
+/// The module of a source file, such as `core::ring::visit`. It stands in for the function, whose name is not known.
+fn module_of(file: &str) -> String {
+    let path = file.trim_end_matches(".rs").trim_end_matches("/mod");
+    path.replace("/src/", "/").replace('/', "::")
 }
 
 fn time(line: &mut String, time: SystemTime, style: Timestamp) {
@@ -124,7 +132,7 @@ mod tests {
             subsystem: Subsystem::Main,
             time: UNIX_EPOCH + Duration::from_millis(1_700_000_000_042),
             text: text.to_owned(),
-            source: ("evensongd::x", "src/x.rs", 7),
+            source: Location::caller(),
         }
     }
 
@@ -155,8 +163,10 @@ mod tests {
     #[test]
     fn a_line_shows_milliseconds_and_the_source_location_and_escapes_control_characters() {
         let config = LogConfig { fileline: true, function_name: true, ..LogConfig::default() };
-        let line = Format::new(&config).for_stderr(&record("a\nb\u{1b}[1m\n"));
+        let record = record("a\nb\u{1b}[1m\n");
+        let line = Format::new(&config).for_stderr(&record);
         assert!(line.contains(".042 notice "), "{line}");
-        assert!(line.ends_with("[MAIN  ] src/x.rs:evensongd::x:7 a\\x0Ab\\x1B[1m\n"), "{line}");
+        let source = format!("daemon/src/log/format.rs:daemon::log::format:{}", record.source.line());
+        assert!(line.ends_with(&format!("[MAIN  ] {source} a\\x0Ab\\x1B[1m\n")), "{line}");
     }
 }

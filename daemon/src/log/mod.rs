@@ -21,6 +21,7 @@ mod syslog;
 mod targets;
 
 use std::io::Write;
+use std::panic::Location;
 use std::sync::atomic::{AtomicU64, AtomicU8, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender, TrySendError};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -245,7 +246,7 @@ fn start(config: &LogConfig) -> Result<Logger, StartError> {
         if !config.general.to_stderr {
             write_stderr_with_timeout(format!("{message}\n"));
         }
-        queue.put(record(Level::Error, Subsystem::Main, message, (module_path!(), file!(), line!())));
+        queue.put(record(Level::Error, Subsystem::Main, message, Location::caller()));
     }
     Ok(Logger { queue, thread: Some(thread), flush_max: FLUSH_MAX })
 }
@@ -300,7 +301,7 @@ fn write_all(
         if lost > 0 {
             failures::record(Operation::Log, "the log destinations are too slow");
             let text = format!("{lost} log messages were lost: the log destinations are too slow");
-            targets.write(&record(Level::Warning, Subsystem::Main, text, (module_path!(), file!(), line!())));
+            targets.write(&record(Level::Warning, Subsystem::Main, text, Location::caller()));
         }
     }
 }
@@ -318,17 +319,17 @@ fn receive(receiver: &Receiver<Message>, summary_due: Option<Instant>) -> Option
 
 fn write_summaries(targets: &mut Targets, rates: &RateLimits) {
     for (level, subsystem, text) in rates.take_summaries() {
-        targets.write(&record(level, subsystem, text, (module_path!(), file!(), line!())));
+        targets.write(&record(level, subsystem, text, Location::caller()));
     }
 }
 
 fn configure(targets: &mut Targets, config: LogConfig) {
     for message in targets.reconfigure(config) {
-        targets.write(&record(Level::Error, Subsystem::Main, message, (module_path!(), file!(), line!())));
+        targets.write(&record(Level::Error, Subsystem::Main, message, Location::caller()));
     }
 }
 
-fn record(level: Level, subsystem: Subsystem, mut text: String, source: (&'static str, &'static str, u32)) -> Record {
+fn record(level: Level, subsystem: Subsystem, mut text: String, source: &'static Location<'static>) -> Record {
     if text.len() > TEXT_MAX {
         let mut end = TEXT_MAX;
         while !text.is_char_boundary(end) {
@@ -346,13 +347,14 @@ pub fn enabled(level: Level, subsystem: Subsystem) -> bool {
     (level as u8) < LEVELS[subsystem as usize].load(Ordering::Relaxed)
 }
 
-/// Logs a message without the module, file and line that the macros add. It never blocks while the logger runs.
+/// Logs a message whose source is the caller. It never blocks while the logger runs.
+#[track_caller]
 pub fn log(level: Level, subsystem: Subsystem, text: impl Into<String>) {
-    log_from(level, subsystem, text.into(), ("", "", 0));
+    log_from(level, subsystem, text.into(), Location::caller());
 }
 
-/// Logs a message with the module, file and line of its source.
-pub fn log_from(level: Level, subsystem: Subsystem, text: String, source: (&'static str, &'static str, u32)) {
+/// Logs a message that was written at `source`.
+pub fn log_from(level: Level, subsystem: Subsystem, text: String, source: &'static Location<'static>) {
     // The flight recorder keeps frames in buffers of their own, so that they displace no other line.
     if level != Level::Trace {
         flight::note(level, subsystem, &text);
@@ -377,7 +379,7 @@ pub fn report_startup_error(ident: &str, text: &str, configured: impl FnOnce() -
     if QUEUE.get().is_some() {
         return;
     }
-    let error = |line: &str| record(Level::Error, Subsystem::Main, line.to_owned(), (module_path!(), file!(), line!()));
+    let error = |line: &str| record(Level::Error, Subsystem::Main, line.to_owned(), Location::caller());
     let records = Vec::from_iter(text.lines().map(error));
 
     let format = Format::new(&LogConfig { ident: ident.to_owned(), ..LogConfig::default() });
@@ -435,7 +437,7 @@ pub fn abort_on_panic() {
         if evensong_core::containment::is_contained() {
             return log(Level::Debug, Subsystem::Main, panic.to_string());
         }
-        log_from(Level::Emerg, Subsystem::Main, panic.to_string(), (module_path!(), file!(), line!()));
+        log(Level::Emerg, Subsystem::Main, panic.to_string());
         if std::thread::current().name() != Some("log") {
             flush(FLUSH_MAX);
         }
@@ -464,7 +466,7 @@ pub fn report_fatal_signals() {
 macro_rules! at {
     ($level:expr, $subsystem:expr, $($text:tt)+) => {
         if $crate::log::enabled($level, $subsystem) || $crate::log::flight::is_on() {
-            $crate::log::log_from($level, $subsystem, format!($($text)+), (module_path!(), file!(), line!()));
+            $crate::log::log($level, $subsystem, format!($($text)+));
         }
     };
 }

@@ -121,7 +121,7 @@ fn debug_lines_for_a_blocked_target_leave_space_for_a_membership_change() {
     config.general.debug = Debug::Trace;
     let logger = start(&config).expect("starts");
     let put_as =
-        |level, subsystem, text: &str| logger.queue.put(record(level, subsystem, text.to_owned(), ("", "", 0)));
+        |level, subsystem, text: &str| logger.queue.put(record(level, subsystem, text.to_owned(), Location::caller()));
 
     // Nothing reads the FIFO yet, so the logging thread blocks during these floods.
     let long = "x".repeat(1000);
@@ -212,7 +212,7 @@ fn a_pipe_without_a_reader_holds_up_neither_the_start_nor_other_targets() {
     for _ in 0..QUEUE_MAX / 8 {
         put(&logger, Level::Info, &"x".repeat(1000));
     }
-    logger.queue.put(record(Level::Info, Subsystem::Main, "last".to_owned(), ("", "", 0)));
+    logger.queue.put(record(Level::Info, Subsystem::Main, "last".to_owned(), Location::caller()));
     assert!(logger.queue.flush(TIMEOUT));
     assert!(std::fs::read_to_string(&path).expect("file is there").contains("last"));
     let mut first = [0; 1000];
@@ -239,7 +239,7 @@ fn a_panic_leaves_the_flight_record() {
 
 #[test]
 fn long_messages_are_cut_at_a_character_boundary() {
-    let record = record(Level::Info, Subsystem::Main, "ä".repeat(TEXT_MAX), ("", "", 0));
+    let record = record(Level::Info, Subsystem::Main, "ä".repeat(TEXT_MAX), Location::caller());
     assert!(record.text.len() <= TEXT_MAX + 6 && record.text.ends_with(" [cut]"));
 }
 

@@ -12,7 +12,7 @@ mod tests;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use evensong_core::output::LogLevel;
+use evensong_core::output::{LogEvent, LogLevel};
 use evensong_core::run::Run;
 use evensong_core::seq::Seq;
 use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast, RELAYED};
@@ -291,8 +291,9 @@ impl OffloadGuard {
         self.log(level, text);
     }
 
+    #[track_caller]
     fn log(&mut self, level: LogLevel, text: String) {
-        self.event = Some(Event::Log { level, subsystem: "TOTEM", text });
+        self.event = Some(Event::Log(LogEvent::new(level, "TOTEM", text)));
     }
 }
 

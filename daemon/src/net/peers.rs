@@ -355,7 +355,7 @@ mod tests {
     const PEER: &[NodeId] = &[NodeId(2)];
 
     fn log(mut reports: Reports) -> String {
-        let text = |event| if let Event::Log { text, .. } = event { text + "\n" } else { String::new() };
+        let text = |event| if let Event::Log(line) = event { line.text + "\n" } else { String::new() };
         std::iter::from_fn(|| reports.pop()).map(text).collect()
     }
 

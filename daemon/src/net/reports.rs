@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use evensong_core::output::LogLevel;
+use evensong_core::output::{LogEvent, LogLevel};
 use evensong_proto::ids::{LinkId, NodeId};
 
 use crate::net::{Event, Symptom, Symptoms};
@@ -45,8 +45,9 @@ impl Reports {
     }
 
     /// Queues a log message.
+    #[track_caller]
     pub fn log(&mut self, level: LogLevel, text: String) {
-        self.events.push_back(Event::Log { level, subsystem: "TOTEM", text });
+        self.events.push_back(Event::Log(LogEvent::new(level, "TOTEM", text)));
     }
 
     /// Records a symptom of `node` on `link`. Node 0 stands for unlisted senders and the multicast group.
@@ -153,7 +154,7 @@ mod tests {
         (0..2).for_each(|_| reports.fault("down".to_owned()));
         (0..2).for_each(|_| reports.clear_fault());
         let events: Vec<_> = std::iter::from_fn(|| reports.pop()).collect();
-        assert!(matches!(events[..], [Event::Log { .. }, Event::Fault(Some(_)), Event::Fault(None)]), "{events:?}");
+        assert!(matches!(events[..], [Event::Log(_), Event::Fault(Some(_)), Event::Fault(None)]), "{events:?}");
     }
 
     #[test]

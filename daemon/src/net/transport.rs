@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use evensong_core::links::Link;
 use evensong_core::map::Map;
-use evensong_core::output::{CryptoPhase, LogLevel, SessionStep};
+use evensong_core::output::{CryptoPhase, LogEvent, SessionStep};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
 use evensong_proto::ids::{LinkId, NodeId};
@@ -110,14 +110,7 @@ pub trait Transport: AsFd + Debug + Send {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A log message.
-    Log {
-        /// Its severity.
-        level: LogLevel,
-        /// corosync's name for the subsystem.
-        subsystem: &'static str,
-        /// The message.
-        text: String,
-    },
+    Log(LogEvent),
     /// A configured node uses an incompatible protocol.
     Foreign {
         /// The sender.

@@ -186,7 +186,7 @@ impl Cpg {
             "Group {name} has {count} members; member lists are truncated to {CPG_MEMBERS_MAX} entries, \
              but messages still reach all members"
         );
-        outputs.push_back(Output::Log(Box::new(LogEvent { level: LogLevel::Warning, subsystem: "CPG", text })));
+        outputs.push_back(Output::Log(Box::new(LogEvent::new(LogLevel::Warning, "CPG", text))));
     }
 
     /// Sends the initial totem configuration to the clients that asked for it and whose join has completed. This runs

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use evensong_core::debug::{DebugEvent, Topic};
 use evensong_core::knet::{self, Engine, Path, Rejected};
+use evensong_core::output::LogEvent;
 use evensong_core::output::LogLevel::{self, Error, Info, Warning};
 use evensong_core::time::Instant as CoreInstant;
 use evensong_proto::ids::NodeId;
@@ -19,8 +20,9 @@ use crate::net::{Event, Symptom};
 /// Shortest interval between lines about one sender and cause.
 const INTERVAL: Duration = Duration::from_secs(30);
 
+#[track_caller]
 fn line(level: LogLevel, text: String) -> Event {
-    Event::Log { level, subsystem: "KNET", text }
+    Event::Log(LogEvent::new(level, "KNET", text))
 }
 
 /// The line for an event of the engine.

@@ -59,7 +59,7 @@ impl Side {
     }
 
     fn logged(&self, part: &str) -> usize {
-        self.events.iter().filter(|event| matches!(event, Event::Log { text, .. } if text.contains(part))).count()
+        self.events.iter().filter(|event| matches!(event, Event::Log(line) if line.text.contains(part))).count()
     }
 
     fn dropped(&self) -> u64 {

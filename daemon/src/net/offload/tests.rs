@@ -94,7 +94,7 @@ impl Harness {
     fn receive_token(&mut self, aru: Seq, requests: &[Seq]) {
         let token = self.token(aru, requests);
         self.guard.receive(&token, self.now);
-        if let Some(Event::Log { level, text, .. }) = self.guard.poll_event() {
+        if let Some(Event::Log(LogEvent { level, text, .. })) = self.guard.poll_event() {
             self.log.push((level, text));
         }
     }

@@ -108,7 +108,7 @@ fn take(net: &mut Udp, count: usize) -> Vec<Bytes> {
 
 fn take_log(net: &mut Udp) -> Vec<String> {
     let text = |event| match event {
-        Event::Log { text, .. } => Some(text),
+        Event::Log(line) => Some(line.text),
         _ => None,
     };
     std::iter::from_fn(|| net.poll_event()).filter_map(text).collect()
