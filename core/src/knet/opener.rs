@@ -125,7 +125,7 @@ mod tests {
     use evensong_proto::ids::NodeId;
 
     use super::*;
-    use crate::knet::session::{SessionKey, NONCE, TAG};
+    use crate::knet::session::{SessionKey, HEADER, RANDOM, TAG};
     use crate::knet::Overhead;
     use crate::output::{CryptoPhase, Salt};
     use crate::time::{Instant, Span};
@@ -142,11 +142,15 @@ mod tests {
     impl SessionKey for NoCipher {
         const PHASE_BITS: u32 = 0;
 
-        fn seal(&self, _: [u8; NONCE], _: &mut [u8]) -> [u8; TAG] {
+        fn random() -> [u8; RANDOM] {
+            [0; RANDOM]
+        }
+
+        fn seal(&self, _: [u8; HEADER], _: &mut [u8]) -> [u8; TAG] {
             match *self {}
         }
 
-        fn open(&self, _: [u8; NONCE], _: &mut [u8]) -> bool {
+        fn open(&self, _: [u8; HEADER], _: &mut [u8]) -> bool {
             match *self {}
         }
     }

@@ -5,14 +5,16 @@
 //! datagram has this format:
 //!
 //! ```text
-//! magic (4) | sender u16 | packet counter u48 | encrypted packet | tag (16)
+//! magic (2) | sender u16 | packet counter u48 | random (6) | encrypted packet | tag (16)
 //! ```
 //!
-//! Integers are big-endian. The first 12 bytes are both the nonce and the associated data. A key is derived from the
-//! cluster key, the session's salt, the sender's id, and the counter's high bits, its *phase*. Within a session, the
-//! counter only grows, also across key rotations, so no nonce repeats under a key. The salt is a hash of the ring id
-//! and of a random value from every member, so it is new even if one member's random generator repeats itself, as after
-//! a virtual machine is reverted to a snapshot.
+//! Integers are big-endian. The 16 bytes of the header are the associated data, and its last 12 are the nonce. A key is
+//! derived from the cluster key, the session's salt, the sender's id, and the counter's high bits, its *phase*. The salt
+//! is a hash of the ring id and of a random value from every member.
+//!
+//! Within a session, the counter only grows, also across key rotations, so a running daemon repeats no nonce under a
+//! key. But a virtual machine that is reverted to a snapshot repeats its counters. Each batch therefore has new random
+//! bytes from the kernel, which reseeds its generator after a revert.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -28,9 +30,15 @@ use crate::run::Run;
 use crate::time::Instant;
 
 /// Starts every datagram of a session. Its first byte is not a valid knet version.
-const MAGIC: [u8; 4] = [0xe5, 0x6e, 0xc3, 0x01];
-/// Bytes of the header, which is also the nonce.
+const MAGIC: [u8; 2] = [0xe5, 0x6f];
+/// Bytes of the header. With the tag, it must not exceed the least that libknet's format adds with a cipher.
+pub const HEADER: usize = 16;
+/// Bytes of the nonce, which ends the header.
 pub const NONCE: usize = 12;
+/// Bytes of the random part, which ends the nonce.
+pub const RANDOM: usize = 6;
+/// The place of the sender and the counter in the header.
+const FIELDS: Range<usize> = MAGIC.len()..HEADER - RANDOM;
 /// Bytes of the tag.
 pub const TAG: usize = 16;
 const COUNTER_BITS: u32 = 48;
@@ -40,11 +48,14 @@ pub trait SessionKey: Clone + Debug {
     /// A key seals at most 2 to the power of this many packets.
     const PHASE_BITS: u32;
 
+    /// The random part for the nonces of one batch. It must not come from state that a snapshot could restore.
+    fn random() -> [u8; RANDOM];
+
     /// Encrypts `packet` in place and returns its tag.
-    fn seal(&self, nonce: [u8; NONCE], packet: &mut [u8]) -> [u8; TAG];
+    fn seal(&self, header: [u8; HEADER], packet: &mut [u8]) -> [u8; TAG];
 
     /// Decrypts a packet that is followed by its tag, in place. Returns whether it is authentic.
-    fn open(&self, nonce: [u8; NONCE], sealed: &mut [u8]) -> bool;
+    fn open(&self, header: [u8; HEADER], sealed: &mut [u8]) -> bool;
 }
 
 /// Identifies an authentic packet among all that this node has opened.
@@ -56,18 +67,19 @@ pub struct Serial {
     pub(super) counter: u64,
 }
 
-/// Seals the packets of one batch. Their counters are fixed, so sealing a packet twice gives the same datagram.
+/// Seals the packets of one batch. Their nonces are fixed, so sealing a packet twice gives the same datagram.
 #[derive(Clone, Debug)]
 pub struct Sealer<S> {
     key: S,
     node: NodeId,
     counters: Range<u64>,
+    random: [u8; RANDOM],
 }
 
 impl<S: SessionKey> Sealer<S> {
-    /// The bytes that sealing adds. Packets are sized for libknet's format, which adds more with any cipher, so they
+    /// The bytes that sealing adds. Packets are sized for libknet's format, which adds no less with any cipher, so they
     /// also fit the MTU when they are sealed with a session key.
-    pub const OVERHEAD: Overhead = Overhead { header: NONCE, block: 0, tag: TAG };
+    pub const OVERHEAD: Overhead = Overhead { header: HEADER, block: 0, tag: TAG };
 
     /// The key, and the counters that are reserved for the batch.
     pub fn reservation(&self) -> (&S, Range<u64>) {
@@ -79,12 +91,17 @@ impl<S: SessionKey> Sealer<S> {
     pub fn seal(&self, index: usize, header: &[u8], payload: &[u8], out: &mut BytesMut) {
         let counter = self.counters.start + index as u64;
         assert!(counter < self.counters.end, "the counter must be within the reservation, or a nonce would repeat");
-        let mut nonce = [0; NONCE];
-        nonce[..MAGIC.len()].copy_from_slice(&MAGIC);
-        nonce[MAGIC.len()..].copy_from_slice(&(u64::from(self.node.0) << COUNTER_BITS | counter).to_be_bytes());
-        let start = out.len() + NONCE;
-        [&nonce, header, payload].into_iter().for_each(|part| out.extend_from_slice(part));
-        let tag = self.key.seal(nonce, &mut out[start..]);
+        let fields = u64::from(self.node.0) << COUNTER_BITS | counter;
+        let mut own_header = [0; HEADER];
+        own_header[..FIELDS.start].copy_from_slice(&MAGIC);
+        own_header[FIELDS].copy_from_slice(&fields.to_be_bytes());
+        own_header[FIELDS.end..].copy_from_slice(&self.random);
+
+        let start = out.len() + HEADER;
+        for part in [&own_header, header, payload] {
+            out.extend_from_slice(part);
+        }
+        let tag = self.key.seal(own_header, &mut out[start..]);
         out.put_slice(&tag);
     }
 }
@@ -162,7 +179,7 @@ impl<K: PacketKey + PartialEq> Session<K> {
         let counters = self.counter..self.counter + count;
         let key = self.own_key(keys).filter(|_| count <= phase && counters.end >> COUNTER_BITS == 0)?;
         self.counter = counters.end;
-        Some(Sealer { key, node: self.node, counters })
+        Some(Sealer { key, node: self.node, counters, random: K::Session::random() })
     }
 
     fn own_key(&mut self, keys: &Keyring<K>) -> Option<K::Session> {
@@ -190,8 +207,8 @@ impl<K: PacketKey + PartialEq> Session<K> {
         out: &mut BytesMut,
     ) -> Option<(Range<usize>, Role, Serial)> {
         self.drop_outdated_keys(keys);
-        let (&nonce, sealed) = datagram.split_first_chunk::<NONCE>().filter(|(_, sealed)| sealed.len() > TAG)?;
-        let fields = u64::from_be_bytes(*nonce.last_chunk()?);
+        let (&header, sealed) = datagram.split_first_chunk::<HEADER>().filter(|(_, sealed)| sealed.len() > TAG)?;
+        let fields = u64::from_be_bytes(*header[FIELDS].first_chunk()?);
         let (sender, counter) = (NodeId((fields >> COUNTER_BITS) as u32), fields % (1 << COUNTER_BITS));
         let (at, start, phase) = (self.position(sender)?, out.len(), counter >> K::Session::PHASE_BITS);
         let derived = &mut self.members[at].1;
@@ -201,7 +218,7 @@ impl<K: PacketKey + PartialEq> Session<K> {
         let role = Role::ALL.into_iter().find(|role| {
             let open = |key: &K::Session| {
                 out.extend_from_slice(sealed);
-                let is_authentic = key.open(nonce, &mut out[start..]);
+                let is_authentic = key.open(header, &mut out[start..]);
                 out.truncate(if is_authentic { out.len() - TAG } else { start });
                 is_authentic.then_some(())
             };
@@ -234,8 +251,8 @@ fn salt_input(ring: RingId, salts: &[(NodeId, Salt)]) -> Vec<u8> {
     bytes
 }
 
-/// Whether a datagram starts with [`MAGIC`]. A datagram in libknet's format starts with a random IV, so one in four
-/// billion of those matches too.
+/// Whether a datagram starts with [`MAGIC`]. A datagram in libknet's format starts with a random IV, so one in 65,536
+/// of those matches too.
 #[inline]
 pub(super) fn has_session_magic(datagram: &[u8]) -> bool {
     datagram.starts_with(&MAGIC)

@@ -1,5 +1,5 @@
 //! The message in which a member contributes random bytes (its salt) to the [session keys](crate::knet::session) of a
-//! ring: service 20, function 7. corosync and earlier evensong releases ignore it.
+//! ring: service 20, function 8. corosync and earlier evensong releases ignore it.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -9,7 +9,7 @@
 //!
 //! A ring uses session keys only if every member sends this message. A change to the key derivation or the packet
 //! format must use a new function id, so that incompatible nodes ignore each other's salt and use no session keys.
-//! Release 0.3.0, for example, sends function 6, so a ring with such a node keeps libknet's encryption format.
+//! Functions 6 and 7 are reserved, because earlier releases send them.
 
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 use evensong_proto::ids::RingId;
@@ -20,7 +20,7 @@ use crate::wire::frame::{read_ring, write_ring, RING_ID};
 use crate::wire::service::{begin, SERVICE_HEADER};
 
 /// The function id.
-pub const FUNCTION: u32 = 7;
+pub const FUNCTION: u32 = 8;
 
 /// Appends group header and message.
 pub fn encode(ring: RingId, salt: &Salt, out: &mut Vec<u8>) {

@@ -13,7 +13,8 @@ use sha2::{Digest, Sha256};
 
 use super::cbc::LANES;
 use super::mac::{self, Authenticator};
-use super::mode::{self, Mode, BLOCK};
+use super::mode::{Mode, BLOCK};
+use super::random::BatchIvs;
 use super::{schedule, CryptoConfig, GcmKey};
 
 /// How much stack is wiped after key setup, which leaves copies of the key schedule there.
@@ -69,9 +70,8 @@ impl PacketKey for EnvelopeKey {
     fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut) {
         match self.envelope() {
             Some(envelope) => {
-                // Only CBC pads to a block size.
-                let is_cbc = envelope.overhead.block > 0;
-                envelope.seal(packets, if is_cbc { mode::pooled_iv } else { mode::fresh_iv }, out);
+                let mut ivs = BatchIvs::new();
+                envelope.seal(packets, || ivs.take(), out);
                 zeroize::zeroize_stack::<BATCH_STACK>();
             }
             None => {

@@ -5,12 +5,13 @@
 
 use std::sync::Arc;
 
-use evensong_core::knet::session::{SessionKey, NONCE, TAG};
+use evensong_core::knet::session::{SessionKey, HEADER, NONCE, RANDOM, TAG};
 use evensong_core::output::Salt;
 use evensong_proto::ids::NodeId;
 use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, AES_256_GCM};
 use ring::hkdf;
 
+use super::random;
 use crate::sys::secret::Secret;
 
 /// The name in statistics and in `evensong status`.
@@ -47,13 +48,23 @@ impl SessionKey for GcmKey {
     /// One key encrypts 2²² packets, half of the limit in RFC 9001, section 6.6.
     const PHASE_BITS: u32 = 22;
 
-    fn seal(&self, nonce: [u8; NONCE], packet: &mut [u8]) -> [u8; TAG] {
-        self.encrypt(nonce, &nonce, packet)
+    fn random() -> [u8; RANDOM] {
+        let mut bytes = [0; RANDOM];
+        random::fill(&mut bytes);
+        bytes
     }
 
-    fn open(&self, nonce: [u8; NONCE], sealed: &mut [u8]) -> bool {
-        self.0.open_in_place(Nonce::assume_unique_for_key(nonce), Aad::from(nonce), sealed).is_ok()
+    fn seal(&self, header: [u8; HEADER], packet: &mut [u8]) -> [u8; TAG] {
+        self.encrypt(nonce_of(header), &header, packet)
     }
+
+    fn open(&self, header: [u8; HEADER], sealed: &mut [u8]) -> bool {
+        self.0.open_in_place(Nonce::assume_unique_for_key(nonce_of(header)), Aad::from(header), sealed).is_ok()
+    }
+}
+
+fn nonce_of(header: [u8; HEADER]) -> [u8; NONCE] {
+    *header.last_chunk().expect("the header must end with the nonce")
 }
 
 #[cfg(test)]
@@ -84,7 +95,7 @@ mod tests {
     fn hkdf_matches_the_published_vector() {
         let derived = GcmKey::expand(&[0x0b; 22], &hex("000102030405060708090a0b0c"), &[&hex("f0f1f2f3f4f5f6f7f8f9")]);
         let expected = raw("3cb25f25faacd57a90434f64d0362f2a2d2d0a90cf1a5a4c5db02d56ecc4c5bf");
-        assert_eq!(derived.seal([1; NONCE], &mut [2; 20]), expected.seal([1; NONCE], &mut [2; 20]));
+        assert_eq!(derived.seal([1; HEADER], &mut [2; 20]), expected.seal([1; HEADER], &mut [2; 20]));
     }
 
     /// The key was computed with Python's hmac module. Later releases must derive the same.
@@ -92,6 +103,6 @@ mod tests {
     fn the_derivation_is_stable() {
         let derived = GcmKey::derive(&[7; 128], &[9; 32], NodeId(3), 5);
         let expected = raw("f84fab133252d81ad5af6d802794b03a2de162e1c1529e7876a36dd2caa849c0");
-        assert_eq!(derived.seal([1; NONCE], &mut [2; 20]), expected.seal([1; NONCE], &mut [2; 20]));
+        assert_eq!(derived.seal([1; HEADER], &mut [2; 20]), expected.seal([1; HEADER], &mut [2; 20]));
     }
 }

@@ -20,6 +20,7 @@ mod gcm;
 mod key;
 mod mac;
 mod mode;
+mod random;
 mod schedule;
 #[cfg(test)]
 pub(super) mod tests;

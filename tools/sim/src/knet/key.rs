@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 
 use bytes::{BufMut, BytesMut};
-use evensong_core::knet::session::{SessionKey, NONCE, TAG};
+use evensong_core::knet::session::{SessionKey, HEADER, RANDOM, TAG};
 use evensong_core::knet::{Overhead, PacketKey, Rejected};
 use evensong_core::output::Salt;
 use evensong_proto::ids::NodeId;
@@ -39,7 +39,7 @@ impl SimKey {
 }
 
 /// A session key, represented by the inputs of its derivation. Packets stay readable, and the tag is a hash of these
-/// inputs and the nonce.
+/// inputs and the header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SimSessionKey {
     /// The id of the cluster key.
@@ -56,14 +56,19 @@ impl SessionKey for SimSessionKey {
     /// Small enough that a run derives many successive keys.
     const PHASE_BITS: u32 = 8;
 
-    fn seal(&self, nonce: [u8; NONCE], _: &mut [u8]) -> [u8; TAG] {
+    /// No simulated host is reverted, so the counters alone must keep the nonces apart.
+    fn random() -> [u8; RANDOM] {
+        [0; RANDOM]
+    }
+
+    fn seal(&self, header: [u8; HEADER], _: &mut [u8]) -> [u8; TAG] {
         let mut hasher = DefaultHasher::new();
-        (self, nonce).hash(&mut hasher);
+        (self, header).hash(&mut hasher);
         u128::from(hasher.finish()).to_be_bytes()
     }
 
-    fn open(&self, nonce: [u8; NONCE], sealed: &mut [u8]) -> bool {
-        sealed.ends_with(&self.seal(nonce, &mut []))
+    fn open(&self, header: [u8; HEADER], sealed: &mut [u8]) -> bool {
+        sealed.ends_with(&self.seal(header, &mut []))
     }
 }
 

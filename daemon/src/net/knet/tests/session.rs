@@ -62,12 +62,25 @@ fn a_packet_opens_once_and_only_in_its_session() {
     let mut sides = in_session("aes256/sha256");
     let [first, second] = [200, 201].map(|len| intercept(&mut sides, frame(len), 1).remove(0));
     // The session's header, knet's data header, the frame and the GCM tag.
-    assert_eq!(first.len(), 12 + 14 + 200 + 16);
+    assert_eq!(first.len(), 16 + 14 + 200 + 16);
     assert_eq!(inject(&mut sides, &[&second, &first, &second, &first]), [frame(201), frame(200)]);
     sides.iter_mut().for_each(|side| start(side, 2));
     assert!(inject(&mut sides, &[&first, &second]).is_empty());
     assert_eq!(drops(&sides[1]), DropCounters { duplicate: 2, stale: 2, ..DropCounters::default() });
     assert_eq!(sides[1].logged("rx: Unable"), 0);
+}
+
+/// Starting the same session again restores the sender's key and counter, as the revert of a virtual machine does.
+#[test]
+fn a_sender_whose_state_is_restored_repeats_no_nonce_and_no_key_stream() {
+    let mut sides = in_session("aes256/sha256");
+    let original = intercept(&mut sides, frame(200), 1).remove(0);
+    start(&mut sides[0], 1);
+    let clone = intercept(&mut sides, frame(200), 1).remove(0);
+    assert_eq!(original[..10], clone[..10], "the sender and the counter repeat");
+    assert_ne!(original[4..16], clone[4..16], "the nonce");
+    assert_ne!(original[100..200], clone[100..200], "the same bytes of the frame");
+    assert_eq!(inject(&mut sides, &[&clone]), [frame(200)]);
 }
 
 #[test]
