@@ -249,6 +249,11 @@ impl Engine {
         self.hosts.iter().filter(|host| host.has_data_link()).map(|host| host.node)
     }
 
+    /// The peers that still get broadcasts on a link on which they have stopped answering pings.
+    pub fn silent_recipients(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.hosts.iter().filter(|host| host.gets_data_in_silence()).map(|host| host.node)
+    }
+
     /// Like [`Engine::receive_opened`], for a packet that was not sealed with a session key.
     #[inline]
     pub fn receive<'a>(

@@ -128,6 +128,12 @@ impl Host {
         self.chosen.len() > 0
     }
 
+    /// Whether data is sent to the peer on a link on which it has stopped answering pings.
+    pub fn gets_data_in_silence(&self) -> bool {
+        let is_silent = |link: &Link| link.heartbeat.is_overdue() || !link.heartbeat.is_up();
+        self.links.iter().any(|link| self.chosen.has(link) && is_silent(link))
+    }
+
     /// The links whose MTU limits the fragment size.
     pub fn links_in_use(&self) -> impl Iterator<Item = &Link> {
         self.links.iter().filter(|link| self.usable.has(link) || self.chosen.has(link))

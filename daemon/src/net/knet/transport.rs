@@ -335,6 +335,11 @@ impl Transport for Knet {
     }
 
     fn unsent_bytes(&mut self) -> usize {
+        // The copies for a host that is off wait in the socket while the kernel asks for its address. They cannot be
+        // told from the members' copies, for which alone the token may wait.
+        if self.engine.silent_recipients().any(|node| !self.members.contains(&node)) {
+            return 0;
+        }
         self.transmitter.unsent_bytes()
     }
 
