@@ -128,6 +128,8 @@ pub trait Environment {
     }
     /// Reports that the daemon is ready for clients.
     fn ready(&mut self) -> io::Result<()>;
+    /// Asks the service manager to let the stop last for at least this much longer.
+    fn extend_stop_timeout(&mut self, time: Duration);
     /// Starts the sentinel process of this node.
     fn start_sentinel(&mut self, node: u32) -> io::Result<Sentinel>;
     /// Starts to store a ring sequence number.

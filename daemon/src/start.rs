@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 use evensong_core::config::{Inherited, QuorumMemory};
 use evensong_core::input::{Input, MapEdit};
@@ -236,6 +237,12 @@ impl Environment for Process {
             log::warning!(Subsystem::Main, "Could not report readiness to the service manager: {error}");
         }
         self.background.take().map_or(Ok(()), |background| background.ready().map_err(std::io::Error::other))
+    }
+
+    fn extend_stop_timeout(&mut self, time: Duration) {
+        if let Err(error) = evensong_notify::extend_timeout(time) {
+            log::warning!(Subsystem::Main, "Could not ask the service manager for more time to stop: {error}");
+        }
     }
 
     fn start_sentinel(&mut self, node: u32) -> std::io::Result<Sentinel> {

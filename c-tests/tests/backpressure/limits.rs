@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use c_tests::lab::Engine::{Corosync, Evensong};
-use c_tests::lab::{is_rerun, Lab};
+use c_tests::lab::{is_rerun, Lab, DEEP_QUEUE};
 use c_tests::Setup;
 
 use crate::client::{group, Api, Client, CS_ERR_LIBRARY};
@@ -31,6 +31,20 @@ fn a_reader_that_blocks_senders_is_disconnected_after_the_timeout() {
         assert!(began.elapsed() >= Duration::from_secs(1));
         healthy.receives(2000);
     }
+}
+
+/// The reader's own messages still wait for its slow link when it is disconnected.
+#[test]
+fn the_accepted_messages_of_a_disconnected_reader_arrive() {
+    let Some(lab) = ring(&[Evensong; 2], defaults().section(&limits(2, 16, 200))) else { return };
+    let [mut reader, mut sender] = group(&lab, Api::Cpg, "own", [1, 2]);
+    lab.uplink(1).shape(10, DEEP_QUEUE);
+    let pid = reader.run("stall").pid;
+    reader.flood(300, 20_000);
+    reader.until("it has queued its messages", |state| state.sent == 300);
+    sender.flood(1000, 20_000);
+    lab.node(1).wait_for_log(&format!("Connection of process {pid} closed"));
+    sender.receives(1300);
 }
 
 #[test]

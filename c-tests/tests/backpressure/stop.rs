@@ -1,8 +1,10 @@
-//! A clean stop first sends the messages that the daemon has accepted, and logs those that it cannot send.
+//! A clean stop first sends the messages that the daemon has accepted, however long that takes. A kill logs
+//! those that it leaves unsent.
 
 use std::fs::File;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixDatagram;
 use std::time::{Duration, Instant};
 
 use c_tests::lab::Engine::{Corosync, Evensong};
@@ -11,9 +13,9 @@ use c_tests::stage;
 use nix::sys::signal::Signal;
 use nix::sys::stat::Mode;
 
-use crate::client::{CS_ERR_LIBRARY, CS_OK};
+use crate::client::{group, Api, CS_ERR_LIBRARY};
 use crate::queued::{pair, pair_with, program, with_corosyncs_library, Queued, BACKLOG, SIZE};
-use crate::{defaults, logs, ring, TIMEOUT};
+use crate::{defaults, limits, logs, ring, TIMEOUT};
 
 fn with_quorum() -> Config {
     defaults().section("quorum {\n  provider: corosync_votequorum\n}")
@@ -48,7 +50,7 @@ fn a_burst_before_a_leave_and_a_stop_arrives() {
     assert_eq!(reader.sees("left"), "joined 0\nleft 16 2\n");
 }
 
-/// The sender never stops by itself, so the stop would last until its limit if the daemon went on accepting messages.
+/// The sender never stops by itself, so the stop would never end if the daemon went on accepting messages.
 #[test]
 fn a_stop_refuses_new_messages_and_delivers_all_accepted_ones() {
     for (by_command, corosync_library) in [(false, false), (true, false), (false, true)] {
@@ -71,66 +73,100 @@ fn a_stop_refuses_new_messages_and_delivers_all_accepted_ones() {
     }
 }
 
+/// The cut is longer than the token timeout, and shorter than the failure timeout.
 #[test]
-fn a_stop_gives_up_on_a_stalled_ring_and_logs_the_unsent_messages() {
-    let Some(lab) = ring(&[Evensong; 2], defaults().token(2000).totem("consensus: 100000")) else { return };
-    let [mut sender, _reader] = pair(&lab, 1000);
-    lab.node(2).pause();
-    // Node 1 may still have the token, and sends this message or none.
-    assert_eq!(sender.run("try 100").result, CS_OK);
-    std::thread::sleep(Duration::from_millis(1000));
+fn a_stop_during_a_cut_sends_everything_after_the_repair() {
+    let Some(lab) = ring(&[Evensong; 3], with_quorum()) else { return };
+    let [mut sender, reader] = pair(&lab, 1000);
+    lab.split(&[&[1], &[2, 3]]);
+    sender.queue(BACKLOG);
+    let began = Instant::now();
+    lab.node(1).signal(Signal::SIGTERM);
+    std::thread::sleep(Duration::from_secs(6));
+    lab.heal();
+    assert_eq!(ends(&lab, &sender), (true, 0), "{}", logs(&lab));
+    println!("The stop took {:?}", began.elapsed());
+    assert_eq!(reader.sees("left"), format!("joined 0\nleft {BACKLOG} 3\n"));
+}
+
+/// The ring stalls until node 3 is removed.
+#[test]
+fn a_stop_sends_everything_through_a_membership_change() {
+    let Some(lab) = ring(&[Evensong; 3], with_quorum().token(1000)) else { return };
+    let [mut sender, reader] = pair(&lab, 1000);
+    lab.node(3).pause();
     sender.queue(BACKLOG);
     lab.node(1).signal(Signal::SIGTERM);
-    assert!(matches!(ends(&lab, &sender), (true, 240 | 241)), "{}", logs(&lab));
+    assert_eq!(ends(&lab, &sender), (true, 0), "{}", logs(&lab));
+    assert_eq!(reader.sees("left"), format!("joined 0\nleft {BACKLOG} 3\n"));
+}
+
+/// At 5 Mbit/s, the backlog takes 13 s. systemd sends a second SIGTERM.
+#[test]
+fn a_long_stop_asks_the_service_manager_for_time_and_sends_everything() {
+    const SOCKET: &str = "/run/notify";
+    let Some(lab) = Lab::new(2) else { return };
+    lab.configure(with_quorum());
+    let node = lab.node(1);
+    let manager = UnixDatagram::bind(node.path(SOCKET)).expect("a writable directory");
+    manager.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+    let next = || {
+        let mut message = [0; 64];
+        let len = manager.recv(&mut message).unwrap_or_else(|error| panic!("{error}\n{}", logs(&lab)));
+        String::from_utf8_lossy(&message[..len]).into_owned()
+    };
+    node.launch_program(Evensong, node.program(Evensong.path()).env("NOTIFY_SOCKET", SOCKET));
+    lab.start(&[2], Evensong);
+    assert_eq!(next(), "READY=1\n");
+    lab.wait_for_ring(&[1, 2]);
+    let [mut sender, reader] = pair(&lab, 5);
+    sender.queue(BACKLOG);
+
+    for _ in 0..8 {
+        node.signal(Signal::SIGTERM);
+        let message = next();
+        let time = message.trim().strip_prefix("EXTEND_TIMEOUT_USEC=").and_then(|time| time.parse::<u64>().ok());
+        // A reader may block the messages for 35 s.
+        assert!(time.is_some_and(|time| time > 35_000_000), "{message}");
+    }
+    assert_eq!(ends(&lab, &sender), (true, 0), "{}", logs(&lab));
+    assert_eq!(reader.sees("left"), format!("joined 0\nleft {BACKLOG} 3\n"));
+    node.wait_for_log("The stop is still sending accepted messages");
+}
+
+#[test]
+fn a_stop_sends_the_messages_of_a_client_that_its_own_backlog_blocks() {
+    let Some(lab) = ring(&[Evensong; 2], with_quorum().section(&limits(2, 16, 100))) else { return };
+    let [mut sender, mut reader] = group(&lab, Api::Cpg, "own", [1, 2]);
+    let pid = sender.run("stall").pid;
+    sender.flood(12_000, 5000);
+    lab.node(1).wait_for_log(&format!("Backpressure: process {pid} "));
+    let sent = sender.is_refused().sent;
+    assert!(reader.state().received < sent, "some messages must still be queued");
+    assert!(lab.node(1).stop().0.success());
+    reader.receives(sent);
 }
 
 /// At 3 Mbit/s, the backlog would take 21 s.
 #[test]
-fn a_stop_that_takes_too_long_and_a_kill_account_for_every_message() {
-    for is_killed in [false, true] {
-        let Some(lab) = ring(&[Evensong; 2], with_quorum()) else { return };
-        let [mut sender, mut reader] = pair(&lab, 3);
-        sender.queue(BACKLOG);
-        match is_killed {
-            true => cfgtool(&lab, 2, &["-k", "1"]),
-            false => lab.node(1).signal(Signal::SIGTERM),
-        }
-        let (is_clean, lost) = ends(&lab, &sender);
-        reader.sees("left");
-        let received = reader.received();
-        assert_eq!((is_clean, received + lost), (!is_killed, BACKLOG), "{}", logs(&lab));
-        // Six seconds carry about 66 messages.
-        assert!(lost > 0 && (received < 42) == is_killed, "{received} received");
-    }
+fn a_kill_does_not_wait_and_logs_the_unsent_messages() {
+    let Some(lab) = ring(&[Evensong; 2], with_quorum()) else { return };
+    let [mut sender, mut reader] = pair(&lab, 3);
+    sender.queue(BACKLOG);
+    cfgtool(&lab, 2, &["-k", "1"]);
+    let (is_clean, lost) = ends(&lab, &sender);
+    reader.sees("left");
+    let received = reader.received();
+    assert_eq!((is_clean, received + lost), (false, BACKLOG), "{}", logs(&lab));
+    assert!(received < 42, "{received} received");
 }
 
-/// The time for which a stop sends queued messages, and the limit of the whole stop. Docker kills after 10 s.
-const DRAIN: Duration = Duration::from_secs(6);
+/// The limit of an ordinary stop. Docker kills after 10 s.
 const STOP_MAX: Duration = Duration::from_secs(9);
 /// A stall of the host that could push a stop beyond its limit.
 const STALL: Duration = Duration::from_millis(200);
 
-/// At 5 Mbit/s, the backlog would take 13 s.
-#[test]
-#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
-fn timed_a_stop_with_a_backlog_ends_within_nine_seconds_and_a_second_sigterm_does_not_shorten_it() {
-    c_tests::timed(STALL, || {
-        let Some(lab) = ring(&[Evensong; 2], with_quorum()) else { return };
-        let [mut sender, reader] = pair(&lab, 5);
-        sender.queue(BACKLOG);
-        let began = Instant::now();
-        lab.node(1).signal(Signal::SIGTERM);
-        lab.node(1).wait_for_log("shut down by a signal");
-        lab.node(1).signal(Signal::SIGTERM);
-        let (is_clean, lost) = ends(&lab, &sender);
-        let took = began.elapsed();
-        assert!(is_clean && lost > 0, "{}", logs(&lab));
-        assert!((DRAIN..=STOP_MAX).contains(&took), "{took:?}");
-        reader.sees("left");
-    });
-}
-
-/// The peer is paused and the token timeout is long, so neither the backlog nor the leave message gets through.
+/// The peer is paused and the token timeout is long, so the leave message does not get through.
 #[test]
 #[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_a_stop_ends_within_nine_seconds_even_if_the_ring_and_the_log_hang() {
@@ -147,14 +183,13 @@ fn timed_a_stop_ends_within_nine_seconds_even_if_the_ring_and_the_log_hang() {
         let fifo = File::options().read(true).write(true).custom_flags(nix::libc::O_NONBLOCK).open(node.path(LOG));
         let mut fifo = fifo.expect("the FIFO");
         lab.form(&[Evensong; 2]);
-        let [mut sender, _reader] = pair(&lab, 5);
+        let _clients = pair(&lab, 5);
 
-        sender.queue(BACKLOG);
         lab.node(2).pause();
         while fifo.write(b"\n").is_ok() {}
         let (status, took) = node.stop();
         assert!(status.success(), "{status}");
-        // The lower bound shows that all three waits have taken place.
+        // The lower bound shows that the wait for the log has taken place.
         assert!((Duration::from_millis(8500)..=STOP_MAX).contains(&took), "{took:?}");
     });
 }

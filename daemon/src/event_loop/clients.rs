@@ -1,7 +1,7 @@
 //! The loop's work for clients: accepting them, serving their requests, and removing them.
 //!
-//! Requests that a client queued before it hung up are still executed, because its library has already reported those
-//! messages as sent.
+//! Requests that a client queued before it hung up are still executed, however long they wait, because its library has
+//! already reported those messages as sent. The same holds for a client that the daemon disconnects as a slow reader.
 
 use std::time::{Duration, Instant};
 
@@ -24,9 +24,6 @@ use crate::log;
 const HANDSHAKE_STEPS_MAX: usize = 16;
 /// Time for serving clients before the network and the timers get their turn, however many clients there are.
 const SERVE_BUDGET: Duration = Duration::from_millis(5);
-/// How long the requests of a disconnected client may stay blocked by a reader. This is longer than the default
-/// `reader_timeout_ms`, so a stalled reader is disconnected first and the rest of the group still gets the messages.
-const LEAVING_MAX: Duration = Duration::from_secs(60);
 
 /// A disconnected client that still has requests queued, possibly blocked by flow control.
 #[derive(Debug)]
@@ -35,9 +32,6 @@ pub(super) struct Leaving {
     /// Bytes of requests that may still be executed. A client that only shut down its socket could otherwise keep
     /// writing to its shared memory forever.
     bytes: u32,
-    /// When the remaining requests are dropped if they are still blocked. Each served request postpones this, and so
-    /// does a wait for the ring.
-    until: Instant,
 }
 
 /// What is left of a disconnected client's requests.
@@ -47,22 +41,15 @@ enum Remainder {
     Nothing,
     /// The client has sent as much as its queue could hold when it hung up.
     OverQuota,
-    /// A reader has blocked the requests for `LEAVING_MAX`.
-    TimedOut,
 }
 
 impl Leaving {
-    fn on_served(&mut self, served: &Served, now: Instant) -> Remainder {
+    fn on_served(&mut self, served: &Served) -> Remainder {
         self.bytes = self.bytes.saturating_sub(served.bytes);
-        if served.requests > 0 || served.wait != Some(Wait::Blocked) {
-            self.until = now + LEAVING_MAX;
-        }
         if self.bytes == 0 {
             Remainder::OverQuota
         } else if served.requests == 0 && served.wait.is_none() {
             Remainder::Nothing
-        } else if now >= self.until {
-            Remainder::TimedOut
         } else {
             Remainder::Queued
         }
@@ -226,7 +213,7 @@ impl<S: Environment> EventLoop<S> {
         }
         self.ipc.poll_reader(id);
         let bytes = self.ipc.limits().ring_buffer_size;
-        self.leaving.push(Leaving { client: id, bytes, until: Instant::now() + LEAVING_MAX });
+        self.leaving.push(Leaving { client: id, bytes });
         self.serve_disconnected_client(id);
     }
 
@@ -244,26 +231,12 @@ impl<S: Environment> EventLoop<S> {
         let now = self.now();
         let Some(index) = self.leaving.iter().position(|leaving| leaving.client == id) else { return false };
         let served = self.serve(id, now);
-        match self.leaving[index].on_served(&served, now.system) {
+        match self.leaving[index].on_served(&served) {
             Remainder::Queued => {}
             Remainder::OverQuota => self.forget(id),
             Remainder::Nothing => self.forget_after_faults(id),
-            Remainder::TimedOut => {
-                self.log_dropped_requests(id, now.system);
-                self.forget_after_faults(id);
-            }
         }
         served.requests > 0
-    }
-
-    fn log_dropped_requests(&mut self, id: ClientId, now: Instant) {
-        let Some(client) = self.ipc.clients.get(id) else { return };
-        let text = format!(
-            "Process {} has exited; its unsent messages are dropped after {} s of flow control",
-            client.peer_pid,
-            LEAVING_MAX.as_secs()
-        );
-        self.disconnects.offer(&text, now, |line| self.env.log(LogLevel::Warning, "IPC", line));
     }
 
     /// Removes a client. If its last requests have caused a fault, that is logged first, because `forget` discards it.
@@ -275,15 +248,18 @@ impl<S: Environment> EventLoop<S> {
     /// Disconnects the clients that the IPC server has marked because of a fault.
     pub(super) fn close_faulty_clients(&mut self) {
         while let Some((id, reason)) = self.ipc.clients.next_closing() {
-            if let Some(client) = self.ipc.clients.get(id) {
-                client.connection.mark_closed();
-                let text = format!("Connection of process {} closed: {reason}", client.peer_pid);
-                self.disconnects.offer(&text, Instant::now(), |line| {
-                    self.env.log(LogLevel::Warning, "IPC", line);
-                    self.outputs.health.history().add(Record::new(event::CLIENT, line));
-                });
+            let Some(client) = self.ipc.clients.get(id) else { continue };
+            client.connection.mark_closed();
+            let text = format!("Connection of process {} closed: {reason}", client.peer_pid);
+            self.disconnects.offer(&text, Instant::now(), |line| {
+                self.env.log(LogLevel::Warning, "IPC", line);
+                self.outputs.health.history().add(Record::new(event::CLIENT, line));
+            });
+            if client.keep_for_messages(&reason) {
+                self.on_hangup(id);
+            } else {
+                self.forget(id);
             }
-            self.forget(id);
         }
     }
 
@@ -310,17 +286,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_reader_that_blocks_for_a_minute_drops_the_requests_of_a_disconnected_client() {
-        let start = Instant::now();
-        let mut leaving = Leaving { client: ClientId(1), bytes: 100, until: start + LEAVING_MAX };
-        let mut serve = |seconds, requests, bytes, wait| {
-            leaving.on_served(&Served { requests, bytes, wait }, start + Duration::from_secs(seconds))
-        };
-        assert_eq!(serve(100, 0, 0, Some(Wait::Sync)), Remainder::Queued);
-        assert_eq!(serve(159, 0, 0, Some(Wait::Blocked)), Remainder::Queued);
-        assert_eq!(serve(160, 0, 0, Some(Wait::Blocked)), Remainder::TimedOut);
-        assert_eq!(serve(161, 1, 60, None), Remainder::Queued);
-        assert_eq!(serve(162, 0, 0, None), Remainder::Nothing);
-        assert_eq!(serve(163, 1, 60, None), Remainder::OverQuota);
+    fn a_disconnected_client_is_served_until_its_queue_is_empty_or_it_exceeds_its_quota() {
+        let mut leaving = Leaving { client: ClientId(1), bytes: 100 };
+        let mut serve = |requests, bytes, wait| leaving.on_served(&Served { requests, bytes, wait });
+        assert_eq!(serve(0, 0, Some(Wait::Sync)), Remainder::Queued);
+        assert_eq!(serve(0, 0, Some(Wait::Blocked)), Remainder::Queued);
+        assert_eq!(serve(1, 60, None), Remainder::Queued);
+        assert_eq!(serve(0, 0, None), Remainder::Nothing);
+        assert_eq!(serve(1, 60, None), Remainder::OverQuota);
     }
 }

@@ -7,6 +7,7 @@ use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use super::backlog::Backlog;
 use super::chunk::Pool;
 use super::connection::{BacklogState, Connection, Leave};
+use super::fault::{Fault, FaultKind};
 use super::lag::Lag;
 use super::reassembly::Reassembly;
 use super::refusal::RecentRefusal;
@@ -107,6 +108,17 @@ impl Client {
         // poll(2) reports `POLLHUP` even with an empty event mask.
         let mut socket = [PollFd::new(self.connection.fd(), PollFlags::empty())];
         self.gone || self.connection.leave() != Leave::None || poll(&mut socket, PollTimeout::ZERO) == Ok(1)
+    }
+
+    /// Called when it is disconnected because of `fault`. If it was only slow and has queued messages, this hangs up on
+    /// it and returns true. The caller must then serve it like a client that has exited.
+    pub fn keep_for_messages(&mut self, fault: &Fault) -> bool {
+        if fault.kind() != FaultKind::Slow || self.gone || self.connection.queued_messages() == 0 {
+            return false;
+        }
+        self.connection.hang_up();
+        self.closing = false;
+        true
     }
 
     /// Its statistics.

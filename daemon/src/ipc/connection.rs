@@ -213,7 +213,7 @@ pub trait Connection: Debug {
         !self.is_call_and_reply() && self.has_request()
     }
 
-    /// Counts the queued messages that the client's library has reported as sent.
+    /// Counts the queued messages that the client's library has reported as sent. It may send no further ones.
     fn queued_messages(&mut self) -> u64 {
         0
     }
@@ -286,4 +286,7 @@ pub trait Connection: Debug {
 
     /// Called before the daemon drops the connection because of a fault.
     fn mark_closed(&mut self) {}
+
+    /// Lets the client see the end of the connection, while its [queued messages](Connection::queued_messages) stay.
+    fn hang_up(&mut self) {}
 }

@@ -303,6 +303,9 @@ impl<R: Router> Batch<'_, R> {
         client.connection.set_load(server.load);
         if has_consumed {
             client.connection.end_batch();
+            if client.is_stopping && client.connection.has_accepted_requests() {
+                server.drain_progress += 1;
+            }
         }
 
         if client.refusal.blocks_at(now.core) && served.wait.is_none() {

@@ -57,6 +57,8 @@ pub struct Server {
     monitor: Monitor,
     /// Whether [`Server::stop_accepting`] has been called.
     is_stopping: bool,
+    /// See [`Server::drain_progress`].
+    pub(super) drain_progress: u64,
     /// Start of the current loop iteration.
     now: Now,
 }
@@ -76,6 +78,7 @@ impl Server {
             load: Load::default(),
             monitor: Monitor::default(),
             is_stopping: false,
+            drain_progress: 0,
             now: Now { system: Instant::now(), core: evensong_core::time::Instant(0) },
         }
     }
@@ -121,6 +124,24 @@ impl Server {
     /// Whether a client may have queued messages that its library has reported as sent.
     pub fn has_messages(&mut self) -> bool {
         self.clients.iter_mut().any(|client| client.sends_messages() && client.connection.has_accepted_requests())
+    }
+
+    /// How often the queue of such a client has advanced since [`Server::stop_accepting`].
+    pub fn drain_progress(&self) -> u64 {
+        self.drain_progress
+    }
+
+    /// Disconnects the clients whose messages wait until they read their own backlog. No timeout ends that wait, and a
+    /// stop would disconnect them anyway. Their messages are then sent.
+    pub fn close_self_blocked_clients(&mut self) {
+        for id in self.clients.ids() {
+            self.clients.with(id, |client| {
+                if client.must_read && client.connection.has_accepted_requests() {
+                    return Err(Fault::slow("the daemon is stopping, and its unread events block its own messages"));
+                }
+                Ok(())
+            });
+        }
     }
 
     /// The process id of each client that has such messages, and their number.

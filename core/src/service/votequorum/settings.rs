@@ -7,7 +7,7 @@
 
 use evensong_proto::ids::NodeId;
 
-use crate::config::quorum::QuorumOptions;
+use crate::config::quorum::{DeviceOptions, QuorumOptions};
 use crate::time::Span;
 
 /// The default of `quorum.device.timeout`: the longest time between two polls of the device.
@@ -193,6 +193,11 @@ impl Default for Device {
     }
 }
 
+/// The longest time for which a membership change waits for the device.
+pub fn device_sync_timeout(device: &DeviceOptions) -> Span {
+    millis(device.sync_timeout_ms, DEVICE_SYNC_TIMEOUT_MS)
+}
+
 /// The effective settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Settings {
@@ -357,7 +362,7 @@ impl Settings {
         self.device = Device {
             votes: device.votes.or(derived),
             timeout: millis(device.timeout_ms, DEVICE_TIMEOUT_MS),
-            sync_timeout: millis(device.sync_timeout_ms, DEVICE_SYNC_TIMEOUT_MS),
+            sync_timeout: device_sync_timeout(device),
             may_vote: found.iter().all(harmless),
         };
         remarks.extend(found.into_iter().map(Remark::Conflict));

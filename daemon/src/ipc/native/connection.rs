@@ -5,7 +5,7 @@
 //! message can bypass the request ring buffer in a zero-copy buffer. An *offer* is such a buffer that the client needs
 //! back when its call returns: either the daemon claims and copies it, or the client withdraws it and sends a copy.
 
-use std::os::fd::BorrowedFd;
+use std::os::fd::{AsRawFd, BorrowedFd};
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -13,6 +13,7 @@ use std::time::Instant;
 use evensong_proto::{event, request, Payload, Reply, Request, Service, LOAN_LEAST};
 use evensong_shm::offer::Offer;
 use evensong_shm::{futex_wake, signal, Body, Control, Memory};
+use nix::sys::socket::{shutdown, Shutdown};
 
 use super::coalescing::Coalescing;
 use super::events::EventQueue;
@@ -331,6 +332,11 @@ impl Connection for NativeConnection {
 
     fn cpu(&self) -> Option<usize> {
         (self.control().client_cpu().load(Ordering::Relaxed) as usize).checked_sub(1)
+    }
+
+    fn hang_up(&mut self) {
+        // This fails only if the client has closed the socket already.
+        let _ = shutdown(self.fd().as_raw_fd(), Shutdown::Both);
     }
 
     fn mark_closed(&mut self) {

@@ -139,6 +139,11 @@ impl Connection for QbConnection {
         self.requests.ring.is_ready()
     }
 
+    fn hang_up(&mut self) {
+        // This fails only if the client has closed the socket already.
+        let _ = self.notifier.socket.stream.shutdown(std::net::Shutdown::Both);
+    }
+
     fn queued_messages(&mut self) -> u64 {
         let RequestQueue { ring, codec, .. } = &mut self.requests;
         ring.count(|id| !codec.is_call(id))
