@@ -8,7 +8,7 @@ use std::os::unix::net::UnixDatagram;
 use std::time::{Duration, Instant};
 
 use c_tests::lab::Engine::{Corosync, Evensong};
-use c_tests::lab::{Config, Lab};
+use c_tests::lab::{Config, Lab, DEEP_QUEUE};
 use c_tests::stage;
 use nix::sys::signal::Signal;
 use nix::sys::stat::Mode;
@@ -165,6 +165,29 @@ fn a_kill_does_not_wait_and_logs_the_unsent_messages() {
 const STOP_MAX: Duration = Duration::from_secs(9);
 /// A stall of the host that could push a stop beyond its limit.
 const STALL: Duration = Duration::from_millis(200);
+
+/// All nodes flood. The first 8 MiB of each sender are a burst that fits, so the stop begins after those have left.
+#[test]
+#[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
+fn timed_a_stop_during_a_flood_on_slow_links_sends_everything_within_nine_seconds() {
+    const FLOOD_SIZE: u64 = 8000;
+    c_tests::timed(STALL, || {
+        let Some(lab) = ring(&[Evensong; 3], with_quorum()) else { return };
+        let mut clients = [1, 2, 3].map(|node| group(&lab, Api::Cpg, &format!("flood{node}"), [node, node % 3 + 1]));
+        for (node, [sender, _]) in (1..).zip(&mut clients) {
+            lab.uplink(node).shape(20, DEEP_QUEUE);
+            sender.flood(1_000_000, FLOOD_SIZE);
+        }
+        let [sender, reader] = &mut clients[0];
+        for mib in 1..=9 {
+            reader.until("the first burst leaves", |state| state.received * FLOOD_SIZE > mib << 20);
+        }
+        let (status, took) = lab.node(1).stop();
+        println!("The stop took {took:?}");
+        assert!(status.success() && took <= STOP_MAX, "{status} after {took:?}");
+        reader.receives(sender.state().sent);
+    });
+}
 
 /// The peer is paused and the token timeout is long, so the leave message does not get through.
 #[test]

@@ -187,8 +187,8 @@ pub trait Connection: Debug {
     /// reply to unfragmented multicasts: a dialect that acknowledges them does so here.
     fn consume(&mut self, backlog: &mut Backlog) -> Result<(), Fault>;
 
-    /// Ends a batch of one or more consumed requests.
-    fn end_batch(&mut self) {}
+    /// Ends a batch of one or more consumed requests, which had this size together.
+    fn end_batch(&mut self, _bytes: u32, _now: Instant) {}
 
     /// A call that has waited too long behind the client's messages, in a dialect that can answer it ahead of them.
     /// The caller then calls [`Connection::overtake`] and replies. Calls that can only fail are refused here.

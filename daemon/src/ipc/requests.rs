@@ -302,7 +302,7 @@ impl<R: Router> Batch<'_, R> {
         // The load comes first. It sets the client's quota, by which `end_batch` decides whether to wake a sender.
         client.connection.set_load(server.load);
         if has_consumed {
-            client.connection.end_batch();
+            client.connection.end_batch(served.bytes, now.system);
             if client.is_stopping && client.connection.has_accepted_requests() {
                 server.drain_progress += 1;
             }

@@ -49,7 +49,8 @@ impl Return {
 /// the start, because it must be able to write several (the fragments of a message) before it publishes any.
 pub fn place(tail: u32, head: u32, need: u32, size: u32, back: Return) -> Option<Place> {
     if tail < head {
-        return (u64::from(tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(head))
+        // The head is beyond `size` if the size has shrunk since those records were written.
+        return (u64::from(tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(head.min(size)))
             .then_some(Place::Here);
     }
     // Space for one header stays free at the end, for the filler record.
@@ -116,6 +117,12 @@ mod tests {
         assert_eq!(place(0, 80, 64, SIZE, NEVER), Some(Place::Here));
         assert_eq!(place(SIZE - 64, 64, 64, SIZE, NEVER), None);
         assert_eq!(place(SIZE - 64, 80, 64, SIZE, NEVER), Some(Place::Start));
+    }
+
+    #[test]
+    fn a_producer_that_has_wrapped_stays_within_a_size_that_has_shrunk() {
+        assert_eq!(place(512, 3000, 64, 1024, NEVER), Some(Place::Here));
+        assert_eq!(place(1008, 3000, 64, 1024, NEVER), None);
     }
 
     #[test]

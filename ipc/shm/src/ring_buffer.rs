@@ -300,7 +300,7 @@ impl Producer {
         need: u32,
         reach: Reach,
     ) -> Result<Option<NonNull<u8>>, Corrupt> {
-        let limit = if self.tail < self.head { self.head } else { self.back.free.min(self.quota) };
+        let limit = if self.tail < self.head { self.head } else { self.back.free }.min(self.quota);
         let fits = u64::from(self.tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(limit)
             && !self.held.obstructs(self.tail, need);
         Ok((fits || self.find_space(memory, head, need, reach)?).then(|| memory.pointer(self.area, self.tail, need)))

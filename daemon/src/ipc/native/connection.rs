@@ -1,7 +1,7 @@
 //! The connection of a client that uses evensong's libraries: a request and an event ring buffer in shared memory, and
 //! a socket for wake-ups.
 //!
-//! The *quota* is the part of a ring buffer that the client should use; it shrinks as more clients send. A large
+//! The [quota](super::quota) is the part of a ring buffer that the client should use. A large
 //! message can bypass the request ring buffer in a zero-copy buffer. An *offer* is such a buffer that the client needs
 //! back when its call returns: either the daemon claims and copies it, or the client withdraws it and sends a copy.
 
@@ -18,6 +18,7 @@ use nix::sys::socket::{shutdown, Shutdown};
 use super::coalescing::Coalescing;
 use super::events::EventQueue;
 use super::notifier::Notifier;
+use super::quota::Quota;
 use super::requests::RequestQueue;
 use super::wakeup::Wakeup;
 use crate::ipc::backlog::{Backlog, Queued};
@@ -65,8 +66,7 @@ pub struct NativeConnection {
     /// Whether the request that is being executed is an offer that the daemon has claimed.
     claimed: bool,
     load: Load,
-    /// Bytes of the request ring buffer that the client should use.
-    quota: u32,
+    quota: Quota,
     /// The largest quota with several nodes.
     quota_multi_node: u32,
     /// Whether the daemon is stopping, and the library is too old to know that state.
@@ -90,7 +90,7 @@ impl NativeConnection {
             zero_copy_enabled: false,
             claimed: false,
             load: Load::default(),
-            quota: memory.requests().size(),
+            quota: Quota::new(memory.requests().size()),
             quota_multi_node: if service == Service::Saf { QUOTA_SAF } else { QUOTA_MULTI_NODE },
             ignores_stop: false,
             feigns_backlog: false,
@@ -181,8 +181,14 @@ impl Connection for NativeConnection {
         self.events.push_record(&self.memory, event::loan_back(at, len), &[], backlog)
     }
 
-    fn end_batch(&mut self) {
-        self.requests.end_batch(&self.memory, self.quota);
+    fn end_batch(&mut self, bytes: u32, now: Instant) {
+        let before = self.quota.bytes();
+        self.quota.on_batch(bytes, self.requests.queue(&self.memory), now);
+        let quota = self.quota.bytes();
+        if quota != before {
+            self.control().request_quota().store(quota, Ordering::Relaxed);
+        }
+        self.requests.end_batch(&self.memory, quota);
     }
 
     fn overdue_call(&mut self, now: Instant) -> Result<Option<Request>, Fault> {
@@ -316,10 +322,11 @@ impl Connection for NativeConnection {
         }
         let size = self.memory.requests().size();
         let most = if load.multi_node { size.min(self.quota_multi_node) } else { size };
-        self.quota = (size / (load.senders as u32).next_power_of_two()).max(QUOTA_MIN).min(most);
-        self.control().request_quota().store(self.quota, Ordering::Relaxed);
+        let share = (size / (load.senders as u32).next_power_of_two()).max(QUOTA_MIN).min(most);
+        self.quota.set_share(share);
+        self.control().request_quota().store(self.quota.bytes(), Ordering::Relaxed);
         self.control().offer_min().store(if load.multi_node { OFFER_MIN } else { 0 }, Ordering::Relaxed);
-        self.events.set_quota(&self.memory, self.quota, load.multi_node);
+        self.events.set_quota(&self.memory, share, load.multi_node);
     }
 
     fn prepare_to_sleep(&mut self) -> bool {

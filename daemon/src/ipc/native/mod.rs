@@ -10,6 +10,7 @@ mod events;
 mod handshake;
 mod notifier;
 mod posted;
+mod quota;
 mod requests;
 mod wakeup;
 

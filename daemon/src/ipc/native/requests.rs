@@ -18,6 +18,7 @@ use evensong_shm::offer::Offer;
 use evensong_shm::{futex_wake, record_size, signal, Body, Consumer, Control, Memory, Record, SENDS_ENDED};
 
 use super::posted::PostedCalls;
+use super::quota::Queue;
 use crate::ipc::burst;
 use crate::ipc::connection::{Buffer, Incoming, Leave};
 use crate::ipc::fault::Fault;
@@ -269,6 +270,18 @@ impl RequestQueue {
         self.consumer.advance(&self.current);
         if std::mem::take(&mut self.is_posted) {
             self.posted.pop();
+        }
+    }
+
+    /// The state of the queue after the consumed records.
+    pub fn queue(&self, memory: &Memory) -> Queue {
+        let control = Control(memory);
+        if control.request_tail().load(Ordering::Relaxed) == self.consumer.head() {
+            Queue::Empty
+        } else if control.request_space_wanted().load(Ordering::Relaxed) != 0 {
+            Queue::Full
+        } else {
+            Queue::HasRequests
         }
     }
 

@@ -54,7 +54,7 @@ impl QbConnection {
     fn complete_call(&mut self) {
         if self.requests.has_response() {
             self.notifier.socket.signal(self.events.ring.publish());
-            self.end_batch();
+            self.requests.ring.release();
             self.requests.publish_response();
         }
     }
@@ -130,7 +130,7 @@ impl Connection for QbConnection {
         self.requests.consume().map(|()| self.complete_call())
     }
 
-    fn end_batch(&mut self) {
+    fn end_batch(&mut self, _bytes: u32, _now: std::time::Instant) {
         self.requests.ring.release();
     }
 
