@@ -238,6 +238,18 @@ fn data_is_sent_to_a_silent_peer_during_the_grace_period() {
     assert_eq!(pair.send(0, b"data"), []);
 }
 
+#[test]
+fn a_peer_is_a_silent_recipient_from_its_first_missing_pong_until_the_grace_period_ends() {
+    let mut pair = Pair::new(Policy::Passive);
+    let silent = |pair: &Pair| Vec::from_iter(pair.engines[0].silent_recipients());
+    assert_eq!(silent(&pair), []);
+    pair.path_mtu = [0; 2];
+    pair.run(1000);
+    assert_eq!(silent(&pair), [NodeId(2)]);
+    pair.run(13_000);
+    assert_eq!(silent(&pair), []);
+}
+
 /// Runs the pair for this long, and returns the debug lines of its first engine.
 fn explained(pair: &mut Pair, ms: usize) -> String {
     let mut lines = String::new();
