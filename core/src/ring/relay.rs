@@ -30,8 +30,8 @@ use crate::wire::token::RTR_MAX;
 const SAMPLE_ROTATIONS: u32 = 4;
 /// Relaying ends after this many such rotations. Measuring the direct rate again then costs 1 to 10 % of the rate.
 const RELAY_ROTATIONS: u32 = 64 * SAMPLE_ROTATIONS;
-/// An estimate serves for this many relayed rotations with a large visit, delayed or not. A busy CPU may have caused
-/// it, and on a fast network no sample would ever replace it.
+/// An estimate serves for this many relayed rotations with a large visit, delayed or not. A busy CPU can make it far
+/// too low, so even a gain against it proves nothing.
 const ESTIMATED_ROTATIONS: u32 = 4 * SAMPLE_ROTATIONS;
 /// After a pause of the load that is longer than this, relaying is suspended.
 const IDLE: Span = Span::from_millis(1000);
@@ -55,7 +55,7 @@ enum Estimate {
     #[default]
     Wanted,
     Usable,
-    /// A direct sample has replaced it, or its trial is decided. There is no second estimate.
+    /// A direct sample has replaced it, or its trial is over. There is no second estimate.
     Spent,
 }
 
@@ -195,9 +195,6 @@ impl Relay {
             // A gain of more than 25 % suffices: three nodes can gain a factor of two at most, and busy CPUs take a
             // part of that.
             self.has_gained |= 4 * sample.rate > 5 * self.direct_rate;
-            if self.has_gained {
-                self.estimate = Estimate::Spent;
-            }
             self.has_gained && sample.rate >= self.direct_rate
         } else {
             self.direct_rate = sample.rate;
@@ -329,7 +326,7 @@ mod tests {
 
     #[test]
     fn on_a_long_path_a_first_trial_begins_with_the_second_visit_and_its_failure_causes_no_wait() {
-        for (relayed, changes) in [(40, vec![]), (20, vec![40, 80, 120])] {
+        for (relayed, changes) in [(40, vec![160, 200]), (20, vec![40, 80, 120])] {
             let mut relay = Relay::default();
             assert!(!relay.resume(40, DELAY_TARGET, Instant(0)));
             flood(&mut relay, 0, 10, [20, relayed], 0);
@@ -337,6 +334,15 @@ mod tests {
             assert!(relay.resume(40, DELAY_TARGET, Instant(0)));
             assert_eq!(flood(&mut relay, 10, 500, [20, relayed], 0), changes);
         }
+    }
+
+    /// The first rotation is slow, as when the daemons of a large ring share a few CPUs.
+    #[test]
+    fn a_gain_against_an_estimate_that_is_too_low_does_not_keep_the_ring_relaying() {
+        let mut relay = Relay::default();
+        flood(&mut relay, 0, 10, [10, 30], 0);
+        assert!(relay.resume(40, DELAY_TARGET, Instant(0)));
+        assert_eq!(flood(&mut relay, 10, 1000, [60, 30], 0), [160, 200, 240]);
     }
 
     #[test]
