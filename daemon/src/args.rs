@@ -22,7 +22,7 @@ use crate::error::exit;
     about = "The evensong daemon: group communication for clusters, a replacement for corosync",
     disable_version_flag = true,
     args_override_self = true,
-    after_help = "Without a configuration file, the daemon runs a single node with built-in defaults. See \
+    after_help = "On a new host without a configuration file, evensongd runs a single node. See \
              evensongd(8)."
 )]
 pub struct Args {

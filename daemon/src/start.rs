@@ -27,7 +27,7 @@ use crate::history::{event, History, Record};
 use crate::ipc::{native, Limits, Server};
 use crate::log::{self, flight, write_stderr, Level, Subsystem};
 use crate::net;
-use crate::process::{self, Background, PidFile, PromiseRecord, QuorumRecord, RunDir, State, Writer};
+use crate::process::{self, cluster_mark, Background, PidFile, PromiseRecord, QuorumRecord, RunDir, State, Writer};
 use crate::sentinel::Sentinel;
 use crate::stats::CONFIG_FILE;
 
@@ -40,12 +40,11 @@ const SIGNALS: [Signal; 6] =
 
 /// Tests the configuration (`-t`): prints every problem, and returns a failure status if the file does not pass.
 pub fn test(args: &Args) -> ExitCode {
-    let source = match Source::locate(args.config.as_deref()) {
-        // The systemd unit runs the daemon under the name "corosync" and requires a configuration file, so the built-in
-        // configuration must not pass the test under that name.
-        Source::BuiltIn if ident() == "corosync" => Source::File(config::DEFAULT_FILE.into()),
-        source => source,
-    };
+    let source = Source::locate(args.config.as_deref());
+    if let Err(rejected) = cluster_mark::check(&source, &ident()) {
+        write_stderr(&format!("{rejected}\n"));
+        return ExitCode::from(exit::CONFIG);
+    }
     let (problems, passes) = config::verify(source, &ident()).for_test(args.strict);
     for problem in &problems {
         write_stderr(&format!("{problem}\n"));
@@ -65,6 +64,7 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     // may still run when the load has finished.
     let background = if args.foreground { None } else { Some(process::into_background()?) };
     let source = Source::locate(args.config.as_deref());
+    cluster_mark::check(&source, &ident())?;
     let mut config = config::load(source.clone(), &ident()).for_start()?;
     config.node.seed =
         getrandom::u64().map_err(|error| system("get a random seed")(std::io::Error::other(error.to_string())))?;
@@ -102,6 +102,7 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     let state_in = |dir: &Path| State::new(dir, config.node.node, !config.node.has_peers());
     let state = state_in(&config.system.state_dir);
     let previous = config.system.previous_state_dir.as_deref().map(state_in);
+    cluster_mark::set(&config);
     process::restore(&state, previous.as_ref(), &mut config.node);
     let (state_dir, node) = (config.system.state_dir.clone(), config.node.node.0);
     let result = serve(config, &run_dir, signals, background, state, version);

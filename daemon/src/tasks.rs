@@ -16,7 +16,7 @@ use evensong_proto::Status;
 use crate::config::{self, DaemonConfig, Keys, Problem, Severity, Source};
 use crate::failures::{self, Operation};
 use crate::log::{self, flight, Subsystem};
-use crate::process::RunDir;
+use crate::process::{cluster_mark, RunDir};
 use crate::wakeup::Wakeup;
 
 /// How long opening the log's files may take before that counts as failed.
@@ -107,7 +107,7 @@ impl AsFd for Tasks {
 
 fn run(task: Task) -> TaskResult {
     match task {
-        Task::Read(source, before) => TaskResult::Read(read(source, &before).map(Box::new)),
+        Task::Read(source, before) => TaskResult::Read(read(source, &before).inspect(cluster_mark::set).map(Box::new)),
         Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, log::reopen_and_wait(REOPEN_MAX)),
         Task::Dump(ticket, dir) => TaskResult::Dumped(ticket, dump(&dir)),
         Task::RestoreRunDir { dir, has_failed } => TaskResult::RunDirRestored(dir.restore(has_failed)),

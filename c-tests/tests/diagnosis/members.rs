@@ -107,3 +107,26 @@ fn bash_completes_keys() {
         assert_eq!(bash.args(typed.split(' ')).run().stdout.trim_end(), completed);
     }
 }
+
+/// Node 1 has the id that a daemon without a file would take. Node 2 has run only corosync or an earlier release.
+#[test]
+fn a_member_that_has_lost_its_file_does_not_start_as_a_cluster_of_its_own() {
+    let Some(scene) = Scene::form(udpu()) else { return };
+    for (number, mark) in [(1, "/cluster"), (2, "/ringid_2")] {
+        let node = scene.lab.node(number);
+        node.stop();
+        node.shell(&format!("rm {FILE}"));
+        if number == 2 {
+            node.shell("rm /var/lib/*/cluster");
+        }
+        for (name, reason) in [("corosync", "does not exist"), ("evensongd", mark)] {
+            for option in ["-f", "-t"] {
+                let done = node.program(stage::usr().join("sbin").join(name)).arg(option).run();
+                let is_explained = done.stderr.contains(reason) && done.stderr.contains("single_node: yes");
+                assert!(done.code() == Some(8) && is_explained, "{name} {option}: {done:?}");
+            }
+        }
+        node.write(FILE, "evensong {\nsingle_node: yes\n}\n");
+        node.restart();
+    }
+}

@@ -24,9 +24,7 @@ pub use host::{Host, DEFAULT_KEY_FILE};
 pub use instance::{is_in_sandbox, run_dir};
 pub use links::standalone_links;
 pub use load::{load, log_settings, reload, state_dir, verify, DaemonConfig};
-#[cfg(test)]
-pub use problem::Problems;
-pub use problem::{Concern, Problem, Rejected, Severity};
+pub use problem::{Concern, Place, Problem, Problems, Rejected, Severity};
 pub use reload::active_keys;
 pub use settings::logging::from_map as log;
 pub use settings::map::{edits, Keys};

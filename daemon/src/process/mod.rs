@@ -2,6 +2,7 @@
 //! survive a restart.
 
 mod background;
+pub mod cluster_mark;
 mod endpoint;
 mod instance;
 mod migration;
