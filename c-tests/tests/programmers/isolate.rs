@@ -148,6 +148,30 @@ fn a_sandbox_of_root_neither_uses_nor_replaces_the_socket_files_of_the_host() {
 }
 
 #[test]
+fn without_any_option_no_program_reaches_the_daemon_of_the_host() {
+    let Some(host) = Host::with_user_namespaces() else { return };
+    host.start_daemon();
+    host.connect_all(USER, "evensong sandbox -n 1 --", 1);
+
+    let script = "unshare --map-current-user --keep-caps sh -ec '
+        echo 0 >/proc/sys/user/max_user_namespaces
+        setpriv --bounding-set=-all --inh-caps=-all --ambient-caps=-all evensong sandbox -- echo started'";
+    let done = host.shell(USER, script).run();
+    assert_eq!((done.code(), done.stdout.as_str()), (Some(1), ""), "{}", done.stderr);
+    assert!(done.stderr.contains("A cluster daemon runs on this host"), "{}", done.stderr);
+}
+
+#[test]
+fn a_sandbox_that_is_not_isolated_stops_when_the_host_starts_a_daemon() {
+    let Some(host) = Host::new() else { return };
+    let mut sandbox = host.shell(USER, "exec evensong sandbox -n 1 -- sh -c 'echo started; exec sleep 600'").spawn();
+    sandbox.expect_line("started");
+    host.start_daemon();
+    host.lab.wait_until("the sandbox ends", || sandbox.ended().is_some());
+    assert!(sandbox.stderr_text().contains("A cluster daemon has started"), "{}", sandbox.stderr_text());
+}
+
+#[test]
 fn shared_memory_and_semaphores_are_private_and_go_with_the_sandbox() {
     let Some(host) = Host::with_user_namespaces() else { return };
     let create = "ipcmk -M 4096 -S 1 >/dev/null; mktemp -p /dev/shm >/dev/null";

@@ -2,12 +2,13 @@
 //!
 //! The process that starts the sandbox owns the daemons (`cluster`), their files (`directory`) and the user's command
 //! (`guest`). The other subcommands send that process one line over a socket, and print its answer, which starts with
-//! `+` for success or `-` for an error. With `--isolate`, the process first moves into `namespaces` of its own, which
-//! its children inherit.
+//! `+` for success or `-` for an error. With `--isolate`, or if the `host` has a daemon, the process first moves into
+//! `namespaces` of its own, which its children inherit.
 
 mod cluster;
 mod directory;
 mod guest;
+mod host;
 mod installation;
 mod mounts;
 mod namespaces;
@@ -31,6 +32,7 @@ use self::cluster::Cluster;
 use self::directory::{Directory, Owned};
 use self::guest::Guest;
 use self::installation::Installation;
+use self::namespaces::Reason;
 use self::settings::Setting;
 use self::signals::Signals;
 
@@ -42,6 +44,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_MAX: u64 = 1024;
 /// A shell reports death by a signal as this number plus the signal number.
 const SIGNALLED: u8 = 128;
+const ISOLATED: &str =
+    "A cluster daemon runs on this host, so the sandbox is isolated. Its programs have no network except loopback.";
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -62,7 +66,7 @@ struct Setup {
     #[arg(short, long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..=16))]
     nodes: u32,
     /// Use private namespaces, in which node 1 also serves programs with the libraries of openais or corosync,
-    /// including statically linked ones
+    /// including statically linked ones; implied if a cluster daemon runs on this host
     #[arg(long)]
     isolate: bool,
     /// Change a setting of corosync.conf on all nodes, such as totem.token=1000; repeatable
@@ -148,13 +152,20 @@ fn serve(Options { setup, command, .. }: &Options) -> Result<u8, String> {
     let listener = UnixListener::bind(directory.socket()).and_then(|it| it.set_nonblocking(true).map(|()| it));
     let listener = listener.map_err(|error| listen_error(directory.socket(), &error))?;
     let logs: Option<PathBuf> = setup.logs.as_deref().map(directory::create_for_logs).transpose()?;
-    if setup.isolate {
+    let reason: Option<Reason> =
+        if host::has_daemon() { Some(Reason::HostDaemon) } else { setup.isolate.then_some(Reason::Asked) };
+    if let Some(reason) = reason {
         let mut needed = installation.paths();
         needed.extend([directory.path().to_owned(), std::env::temp_dir(), PathBuf::from(".")]);
         needed.extend(command.first().map(PathBuf::from).into_iter().chain(logs.clone()));
-        namespaces::create(directory, &needed)?;
+        namespaces::create(directory, &needed, reason)?;
+        if !setup.isolate {
+            let _ = writeln!(std::io::stderr(), "{ISOLATED}");
+        }
     }
-    let mut cluster = Cluster::start(directory, &Setup { logs, ..setup.clone() }, &installation, signals.clone())?;
+    let setup = Setup { logs, isolate: reason.is_some(), ..setup.clone() };
+    let mut host_watch: Option<host::Watch> = reason.is_none().then(host::Watch::new);
+    let mut cluster = Cluster::start(directory, &setup, &installation, signals.clone())?;
     let program = client(directory, &installation, FIRST_NODE, command);
     let mut guest = program.map(|program| Guest::start(program, signals.clone())).transpose()?;
     if guest.is_none() {
@@ -163,11 +174,14 @@ fn serve(Options { setup, command, .. }: &Options) -> Result<u8, String> {
     let helpers = |cluster: &Cluster<'_>| Vec::from_iter(cluster.process_ids().chain([owned.remover_id()]));
     let status = loop {
         if let Some(signal) = signals.stop() {
-            break if guest.is_some() { SIGNALLED + signal } else { 0 };
+            break Ok(if guest.is_some() { SIGNALLED + signal } else { 0 });
+        }
+        if host_watch.as_mut().is_some_and(host::Watch::has_found_daemon) {
+            break Err(host::APPEARED.to_owned());
         }
         if let Some(guest) = &mut guest {
             match guest.poll(&helpers(&cluster)) {
-                Some(status) if guest.was_interrupted() => break status,
+                Some(status) if guest.was_interrupted() => break Ok(status),
                 // A command that has ended by itself may have left a process on purpose, such as a build server.
                 Some(status) => return Ok(status),
                 None => {}
@@ -176,7 +190,7 @@ fn serve(Options { setup, command, .. }: &Options) -> Result<u8, String> {
         match listener.accept() {
             Ok((stream, _)) if !answer(&stream, &mut cluster) => {
                 _stopper = stream;
-                break 0;
+                break Ok(0);
             }
             Ok(_) => {}
             Err(_) => std::thread::sleep(POLL),
@@ -187,7 +201,7 @@ fn serve(Options { setup, command, .. }: &Options) -> Result<u8, String> {
     if let Some(guest) = &mut guest {
         guest.terminate(&helpers(&cluster));
     }
-    Ok(status)
+    status
 }
 
 /// The message for any failure to listen on the control socket. Its advice assumes that the path is too long.
@@ -238,6 +252,9 @@ fn exec(node: u32, command: &[OsString]) -> Result<u8, String> {
     ask(&format!("check {node}"))?;
     let directory = Directory::shared();
     let mut program = client(&directory, &Installation::find()?, node, command).ok_or("No command")?;
+    if !namespaces::exist(&directory) && host::has_daemon() {
+        return Err(host::APPEARED.to_owned());
+    }
     namespaces::join(&directory)?;
     let error = program.exec();
     Err(not_run(&program, &error))

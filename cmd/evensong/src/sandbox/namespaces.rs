@@ -34,15 +34,32 @@ const ADVICE_FOR_ROOT: &str = "Root needs CAP_SYS_ADMIN for that, which a contai
     container with that capability, and without a security profile that forbids mounts.";
 const OTHER_WAYS: &str = "Or omit --isolate for a dynamically linked program, or start a daemon with \
     foreign_ipc: yes, as ISOLATION in `man evensong` shows";
+const NO_OTHER_WAY: &str = "A cluster daemon runs on this host, and without namespaces the sandbox's programs could \
+    join its groups. Otherwise use another host";
+
+/// Why a sandbox is isolated.
+#[derive(Clone, Copy)]
+pub enum Reason {
+    Asked,
+    HostDaemon,
+}
+
+/// Whether a running sandbox is isolated.
+pub fn exist(directory: &Directory) -> bool {
+    directory.path().join(MARKER).exists()
+}
 
 /// Moves this process into new namespaces. The paths in `needed` stay visible there.
-pub fn create(directory: &Directory, needed: &[PathBuf]) -> Result<(), String> {
+pub fn create(directory: &Directory, needed: &[PathBuf], reason: Reason) -> Result<(), String> {
+    let other_ways: &str = match reason {
+        Reason::Asked => OTHER_WAYS,
+        Reason::HostDaemon => NO_OTHER_WAY,
+    };
     let advice = if geteuid().is_root() { ADVICE_FOR_ROOT } else { ADVICE_FOR_USER };
     // Some security modules allow a user namespace, but deny the first use of its privileges.
-    leave_host()
-        .and_then(|()| mounts::stop_propagation())
-        .and_then(|()| enable_loopback())
-        .map_err(|error| format!("Cannot create the namespaces for --isolate: {error}.\n{advice}\n{OTHER_WAYS}"))?;
+    leave_host().and_then(|()| mounts::stop_propagation()).and_then(|()| enable_loopback()).map_err(|error| {
+        format!("Cannot create the namespaces that isolate the sandbox: {error}.\n{advice}\n{other_ways}")
+    })?;
     mounts::hide_host(needed, &directory.node(super::FIRST_NODE))?;
     let marker = directory.path().join(MARKER);
     identity(OWN, "net")
