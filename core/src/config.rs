@@ -23,6 +23,13 @@ use self::quorum::QuorumOptions;
 use crate::time::Span;
 use crate::wire::frame::MCAST_HEADER;
 
+/// The valid values of `totem.knet_compression_threshold`, in bytes.
+pub const KNET_COMPRESSION_THRESHOLD: std::ops::RangeInclusive<u32> = 1..=65_536;
+/// The valid values of `totem.knet_mtu`, in bytes.
+pub const KNET_MTU: std::ops::RangeInclusive<u32> = 576..=65_535;
+/// The valid values of `totem.knet_pmtud_interval`, in seconds.
+pub const KNET_PMTUD_INTERVAL: std::ops::RangeInclusive<u32> = 1..=86_400;
+
 /// Configuration of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeConfig {

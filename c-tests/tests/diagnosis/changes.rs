@@ -54,7 +54,8 @@ fn add_file(scene: &mut Scene) {
     scene.lab.node(1).shell(&format!("rm {FILE}"));
     scene.lab.start(&[1, 2], Evensong);
     scene.restore_files();
-    scene.await_only(1, "file_changed", "restart each daemon");
+    scene.await_only(1, "file_changed", "restart the daemon");
+    expect_refusal(scene, 1, "restart the daemon");
     restart(scene, 1);
 }
 

@@ -10,7 +10,7 @@ use super::checks;
 use super::host::Host;
 use super::keys::tree::Section;
 use super::keys::{parse, validate};
-use super::problem::{self, Place, Problem, Problems, Rejected, Severity};
+use super::problem::{self, Concern, Place, Problem, Problems, Rejected, Severity};
 use super::settings::map::{self, Keys};
 use super::settings::nodes::Node;
 use super::settings::protocol::{frame_size, node_config, CLUSTER_NAME};
@@ -90,6 +90,13 @@ pub fn verify(source: Source, ident: &str) -> Outcome {
 
 /// Reads a source for a reload. `before` is the active configuration, from `reload::active_keys`.
 pub fn reload(source: Source, before: &Keys) -> Outcome {
+    if let (Source::BuiltIn, Source::File(path)) = (&source, Source::locate(None)) {
+        let mut problems = Problems::default();
+        let place = Place { file: Arc::from(path), line: 0 };
+        let text = "a reload cannot apply a file to a daemon that has started without one";
+        problems.error(&place, "", text).concern(Concern::Refused).hint("restart the daemon");
+        return Outcome { config: None, problems: problems.into_sorted() };
+    }
     load_for(source, "", &Host::this(), Some(before))
 }
 

@@ -62,7 +62,7 @@ impl From<Severity> for Level {
     }
 }
 
-/// A warning that the daemon also passes on to `evensong status` or `corosync-cfgtool -R`.
+/// A problem that the daemon also passes on to `evensong status` or `corosync-cfgtool -R`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Concern {
     /// Other users can read or replace the cluster key.
@@ -73,6 +73,8 @@ pub enum Concern {
     WrongName,
     /// A reload has not applied the new value of a setting.
     NotApplied,
+    /// The file is valid, but a reload cannot make this change. The hint, if there is one, says how to make it.
+    Refused,
 }
 
 /// One problem.
@@ -286,6 +288,12 @@ impl Problems {
     /// Adds a note.
     pub fn info(&mut self, at: &Place, key: &str, text: impl Into<String>) -> &mut Problem {
         self.add(Severity::Info, Some(at), key, text)
+    }
+
+    /// The stored problems that fail `-t` but do not prevent the start.
+    pub fn flaws(&self) -> Vec<Problem> {
+        let problems = self.stored.iter().map(|(_, problem)| problem);
+        problems.filter(|problem| problem.severity == Severity::Flaw).cloned().collect()
     }
 
     /// The highest severity of any problem.

@@ -177,6 +177,13 @@ impl<S: Environment> EventLoop<S> {
     /// Applies a reloaded configuration to the transport, and returns the part that the node must apply. After an
     /// error, the previous configuration stays active.
     fn apply_config(&mut self, config: DaemonConfig) -> Result<Box<Reload>, String> {
+        // The checks of the file find the active id in the nodelist, which a single node need not have.
+        let (old, new) = (self.node.id().0, config.node.node.0);
+        if old != new {
+            let error = format!("a reload cannot change the local nodeid from {old} to {new} (restart the daemon)");
+            self.env.log(LogLevel::Error, "CFG", &format!("Reload failed: {error}"));
+            return Err(error);
+        }
         if config.net.is_none() {
             self.network = None;
             self.input(Input::Links(config::standalone_links(&config)));

@@ -229,7 +229,7 @@ fn concern(note: &Problem) -> Option<Finding> {
         Concern::ExposedKey => Kind::ExposedKey,
         Concern::Fips => Kind::Fips,
         Concern::WrongName => Kind::WrongName,
-        Concern::NotApplied => return None,
+        Concern::NotApplied | Concern::Refused => return None,
     };
     Some(Finding::new(kind, &note.text))
 }

@@ -243,6 +243,10 @@ impl ControlService for Cfg {
     }
 
     fn reloaded(&mut self, reload: Option<&Reload>, context: &mut Context<'_>) {
+        // A reload that a signal has caused has not set this key yet. Services act when it returns to 0.
+        if self.current_reload.is_none() {
+            set(context, RELOADING, Value::U8(1));
+        }
         let edited = reload.map(|reload| {
             set(context, RELOAD_IN_PROGRESS, Value::U8(1));
             context.maps.reload(&reload.edits)

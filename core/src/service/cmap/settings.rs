@@ -4,10 +4,14 @@
 //! `runtime.config`. Of the `quorum` keys, only those that may change at run time are applied. Invalid totem settings
 //! are logged and ignored.
 
+use std::ops::RangeInclusive;
+
 use evensong_proto::Value;
 
 use crate::config::quorum::{DeviceOptions, QuorumOptions};
-use crate::config::{faults, NodeConfig, TotemConfig, TotemOptions};
+use crate::config::{
+    faults, NodeConfig, TotemConfig, TotemOptions, KNET_COMPRESSION_THRESHOLD, KNET_MTU, KNET_PMTUD_INTERVAL,
+};
 use crate::map::Map;
 use crate::output::LogLevel;
 use crate::service::context::Context;
@@ -38,6 +42,13 @@ const PLAIN: [(&str, u32, bool); 17] = [
     ("token_warning", 75, true),
     ("window_size", 50, false),
     ("cancel_token_hold_on_retransmit", 0, true),
+];
+
+/// Those of these keys for which a value out of range selects the default.
+const RANGES: [(&str, RangeInclusive<u32>); 3] = [
+    ("knet_compression_threshold", KNET_COMPRESSION_THRESHOLD),
+    ("knet_mtu", KNET_MTU),
+    ("knet_pmtud_interval", KNET_PMTUD_INTERVAL),
 ];
 
 /// Whether a key affects the totem settings. The nodelist does, because timeouts grow with the number of nodes.
@@ -126,6 +137,8 @@ fn runtime(map: &Map, totem: &TotemConfig) -> Vec<(String, Value)> {
     ];
     for (key, default, zero) in PLAIN {
         let set = number(map, &format!("totem.{key}")).filter(|number| zero || *number != 0);
+        let range = RANGES.iter().find(|(name, _)| *name == key);
+        let set = set.filter(|number| range.is_none_or(|(_, range)| range.contains(number)));
         keys.push((key.to_owned(), Value::U32(set.unwrap_or(default))));
     }
     let level = map.get("totem.knet_compression_level").cloned().unwrap_or(Value::I32(0));

@@ -41,8 +41,8 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// Reads the watchdog timeout from the map. A missing or invalid value is overwritten with the last valid one,
-    /// which at startup is the default.
+    /// Reads the watchdog timeout from the map. A missing value is overwritten with the default, and an invalid one
+    /// with the last valid one.
     fn read_timeout(&mut self, context: &mut Context<'_>) {
         let set = context.maps.config.get(TIMEOUT).and_then(Value::as_u64);
         let valid_timeout =
@@ -55,6 +55,9 @@ impl Resources {
             let text =
                 format!("{TIMEOUT} is {set} s, must be {TIMEOUT_MIN} to {TIMEOUT_MAX} s; keeping {} s", self.timeout);
             context.log(LogLevel::Warning, "WD", text);
+        }
+        if context.maps.config.get(TIMEOUT).is_none() {
+            self.timeout = TIMEOUT_DEFAULT;
         }
         put(context, TIMEOUT, Value::U32(self.timeout));
     }

@@ -1,11 +1,13 @@
 //! The fifth stage: checks what a reload may change, by corosync's rules.
 //!
 //! Two changes reject the whole file: a new id for the local node, and a new address for an existing node id.
-//! `legacy::check` also rejects adding or removing the nodelist. The keys that only a restart can change reject
+//! `legacy::check` also rejects adding or removing the nodelist, and `ignored::check` a new value that would be ignored.
+//! The keys that only a restart can change reject
 //! nothing, because `settings::fixed` has kept their active values.
 //!
 //! Throughout this module, `before` holds the cmap keys of the active configuration.
 
+mod ignored;
 mod legacy;
 
 use std::net::IpAddr;
@@ -35,7 +37,8 @@ const READ_AT_START: [&str; 7] = [
 
 /// The cmap keys of the active configuration and of the members, which a reload is checked against.
 pub fn active_keys(map: &Map) -> Keys {
-    let sections = ["totem.", "nodelist.", "quorum.", "system.", "evensong.", "runtime.members."];
+    let sections =
+        ["totem.", "nodelist.", "quorum.", "system.", "evensong.", "logging.", "resources.", "runtime.members."];
     let keys = sections.iter().flat_map(|prefix| map.iter(prefix));
     keys.map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
@@ -50,6 +53,7 @@ pub fn check(settings: &Settings, before: &Keys, host: &Host, problems: &mut Pro
         check_nodes(local.node, &settings.nodes, &cluster.ids, before, host, problems.about(Topic::NodeChanges));
     }
     legacy::check(root, before, &cluster.keys, problems.about(Topic::LegacyChanges));
+    ignored::check(before, &cluster.keys, problems);
 }
 
 /// Warns about each changed key that the votequorum service will not read before a restart.
@@ -248,6 +252,33 @@ mod tests {
             assert_eq!(again.problems.iter().map(ToString::to_string).collect::<Vec<_>>(), messages, "{new}");
             assert_eq!(again.config.expect("a valid file").keys, first.keys, "{new}");
         }
+    }
+
+    #[test]
+    fn a_new_value_that_would_be_ignored_rejects_a_reload_but_an_active_one_does_not() {
+        for flawed in [
+            FILE.replace("udpu", "udpu\nsecauth: yes"),
+            FILE.replace("udpu", "udpu\nknet_mtu: 100"),
+            format!("{FILE}resources {{\nwatchdog_timeout: 500\n}}\n"),
+            format!("{FILE}resources {{\nsystem {{\nmemory_used {{\nmax: abc\n}}\n}}\n}}\n"),
+            format!(
+                "{FILE}logging {{\nlogger_subsys {{\nsubsys: CPG\nto_logfile: yes\nlogfile: /no/such/log\n}}\n}}\n"
+            ),
+        ] {
+            let keys =
+                |text: &str| load(&text.replace("udpu", "knet"), None).config.expect("a start tolerates it").keys;
+            let reload = |before: &Keys| load(&flawed.replace("udpu", "knet"), Some(before)).for_start();
+            let error = reload(&keys(FILE)).expect_err(&flawed).first();
+            assert!(error.contains("a reload cannot apply this value"), "{error}");
+            assert!(reload(&keys(&flawed)).is_ok(), "{flawed}");
+        }
+    }
+
+    #[test]
+    fn a_new_watchdog_device_is_reported_as_not_applied() {
+        let (outcome, messages) = change("totem {", "resources {\nwatchdog_device: /dev/null\n}\ntotem {");
+        assert!(messages[0].contains("resources.watchdog_device: cannot be changed without a restart"), "{messages:?}");
+        assert_eq!(outcome.config.expect("a valid file").keys.get("resources.watchdog_device"), None);
     }
 
     #[test]

@@ -18,9 +18,10 @@ use crate::config::problem::{Concern, Problems};
 use crate::net::{derived_group, TransportKind};
 
 /// The keys that only a restart can change, by section.
-const FIXED: [(&str, &[&str]); 4] = [
+const FIXED: [(&str, &[&str]); 5] = [
     ("totem", &["threads", "ip_version", "ip_dscp", "link_mode", "netmtu", "transport", "cluster_name"]),
     ("quorum", &["provider"]),
+    ("resources", &["watchdog_device"]),
     (
         "system",
         &["move_to_root_cgroup", "allow_knet_handle_fallback", "sched_rr", "priority", "qb_ipc_type", "state_dir"],

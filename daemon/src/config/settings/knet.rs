@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use evensong_core::config::TotemConfig;
+use evensong_core::config::{TotemConfig, KNET_COMPRESSION_THRESHOLD, KNET_MTU, KNET_PMTUD_INTERVAL};
 use evensong_proto::ids::NodeId;
 
 use super::interface::{self, Interface};
@@ -26,7 +26,7 @@ pub fn read(root: &Section, nodes: &[Node], local: usize, ids: &[NodeId], proble
     let links = (0..LINKS_MAX as u8).filter_map(|number| link(root, number, nodes, local, ids, &timers));
     let links: Vec<LinkConfig> = links.collect();
     check_ports(root, &links, nodes.len() > 1, problems);
-    let threshold = in_range(root, "knet_compression_threshold", 1..=65_536, problems).unwrap_or(0);
+    let threshold = in_range(root, "knet_compression_threshold", KNET_COMPRESSION_THRESHOLD, problems).unwrap_or(0);
     let level = text("knet_compression_level").and_then(|level| level.parse().ok()).unwrap_or(0);
     let model = text("knet_compression_model").and_then(Model::from_name);
     let config = KnetConfig {
@@ -37,9 +37,9 @@ pub fn read(root: &Section, nodes: &[Node], local: usize, ids: &[NodeId], proble
             _ => LinkMode::Passive,
         },
         token_timeout: Duration::from_nanos(timers.token.0),
-        pmtud_interval: in_range(root, "knet_pmtud_interval", 1..=86_400, problems)
+        pmtud_interval: in_range(root, "knet_pmtud_interval", KNET_PMTUD_INTERVAL, problems)
             .map_or(defaults.pmtud_interval, |seconds| Duration::from_secs(seconds.into())),
-        mtu: in_range(root, "knet_mtu", 576..=65_535, problems).and_then(|mtu| mtu.try_into().ok()),
+        mtu: in_range(root, "knet_mtu", KNET_MTU, problems).and_then(|mtu| mtu.try_into().ok()),
         crypto: None,
         aes_gcm: root.last("evensong", "aes_gcm").is_none_or(|entry| entry.value != "no"),
         crypto_model: match text("crypto_model") {

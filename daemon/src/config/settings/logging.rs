@@ -35,7 +35,7 @@ pub fn build(root: &Section, ident: &str, problems: &mut Problems) -> LogConfig 
     let (subsystems, general): (Vec<&Section>, _) =
         own.into_iter().partition(|section| !text(section, "subsys").is_empty());
     for section in root.all("logging").into_iter().chain(general) {
-        for entry in &section.entries {
+        for entry in deprecated_first(section.entries.iter()) {
             match (entry.key.as_str(), entry.value.as_str()) {
                 ("timestamp", "on") => config.timestamp = Timestamp::On,
                 ("timestamp", "off") => config.timestamp = Timestamp::Off,
@@ -99,7 +99,7 @@ fn subsystem(config: &mut LogConfig, section: &Section, problems: &mut Problems)
     let known = name.value.to_ascii_uppercase();
     let mut target = config.subsystems.get(&known).unwrap_or(&config.general).clone();
     // If a key is repeated in this section, the first value applies, as in corosync.
-    for entry in section.entries.iter().rev().filter(|entry| entry.key != "subsys") {
+    for entry in deprecated_first(section.entries.iter().rev().filter(|entry| entry.key != "subsys")) {
         set(&mut target, "logging.logger_subsys", entry, problems);
     }
     if !Subsystem::ALL.iter().any(|subsystem| subsystem.name() == known) {
@@ -112,6 +112,14 @@ fn subsystem(config: &mut LogConfig, section: &Section, problems: &mut Problems)
         problems.warning(&entry.at, &section.key_path("to_logfile"), "logfile is not set, so no log file is written");
     }
     config.subsystems.insert(known, target);
+}
+
+/// Lets the current name of a key override its deprecated one. cmap does not keep their order in the file, so this gives
+/// a start and a reload the same result.
+fn deprecated_first<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<&'a Entry> {
+    let mut entries: Vec<&Entry> = entries.collect();
+    entries.sort_by_key(|entry| !matches!(entry.key.as_str(), "to_file" | "syslog_level"));
+    entries
 }
 
 fn set(target: &mut Target, section: &str, entry: &Entry, problems: &mut Problems) {

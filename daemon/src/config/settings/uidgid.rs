@@ -1,10 +1,9 @@
 //! Reads the users and groups that may connect in addition to root, from `uidgid` sections and the files in `uidgid.d`.
 //!
-//! That directory is next to the configuration file. Files whose names mark them as backups are ignored. A file in that
-//! directory that has an error is reported and grants nothing, but the daemon still starts, whereas corosync would not.
+//! That directory is next to the configuration file. Files whose names mark them as backups are ignored.
 //!
-//! If the system fails to read a file or to look up a name, the grants are unknown. A reload then fails, because it
-//! would otherwise revoke them. A starting daemon goes on without that file.
+//! A reload fails if a file there has an error or cannot be read, because it would otherwise revoke that file's grants.
+//! A starting daemon reports the file and goes on without it, whereas corosync would not start.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -31,23 +30,15 @@ const FILES_MAX: usize = 1000;
 /// Finds the id of a user or group by name.
 type LookUp = fn(&str) -> nix::Result<Option<u32>>;
 
-/// The users and groups of one file.
-#[derive(Default)]
-struct Grants {
-    access: Access,
-    /// Whether a failure of the system has left some of them unknown.
-    is_incomplete: bool,
-}
-
 /// Reads the `uidgid` sections of the main file, and the `uidgid.d` next to it. Unlike an error in that directory, an
 /// error in the sections prevents the start.
 pub fn read(root: &Section, is_reload: bool, problems: &mut Problems) -> Access {
-    let mut grants = Grants::default();
+    let mut access = Access::default();
     for entry in root.all("uidgid").into_iter().flat_map(|section| &section.entries) {
-        grant(&mut grants, entry, problems);
+        grant(&mut access, entry, problems);
     }
-    directory(&root.at.file.with_file_name("uidgid.d"), is_reload, &mut grants.access, problems);
-    grants.access
+    directory(&root.at.file.with_file_name("uidgid.d"), is_reload, &mut access, problems);
+    access
 }
 
 fn directory(dir: &Path, is_reload: bool, access: &mut Access, problems: &mut Problems) {
@@ -66,7 +57,9 @@ fn directory(dir: &Path, is_reload: bool, access: &mut Access, problems: &mut Pr
         }
     };
     if files.len() > FILES_MAX {
-        problems.flaw(&dir_place, "", format!("has {} files; only the first {FILES_MAX} are read", files.len()));
+        let severity = if is_reload { Severity::Error } else { Severity::Flaw };
+        let text = format!("has {} files; only the first {FILES_MAX} are read", files.len());
+        problems.add(severity, Some(&dir_place), "", text);
     }
     for path in files.iter().take(FILES_MAX) {
         let place = Place { file: Arc::from(path.as_path()), line: 0 };
@@ -76,15 +69,15 @@ fn directory(dir: &Path, is_reload: bool, access: &mut Access, problems: &mut Pr
         }
         let mut own = Problems::default();
         let grants = file(path, &place, &mut own);
-        if grants.is_incomplete && is_reload {
+        if is_reload && own.rejected() {
             problems.append(own);
             continue;
         }
         if own.rejected() {
             problems.warning(&place, "", "the whole file is ignored because of its errors");
         } else {
-            access.users.extend(grants.access.users);
-            access.groups.extend(grants.access.groups);
+            access.users.extend(grants.users);
+            access.groups.extend(grants.groups);
         }
         problems.append_tolerated(own);
     }
@@ -105,13 +98,13 @@ fn is_backup(path: &Path) -> bool {
         || BACKUP_MARKERS.iter().any(|part| name.contains(part))
 }
 
-fn file(path: &Path, place: &Place, problems: &mut Problems) -> Grants {
-    let mut grants = Grants::default();
+fn file(path: &Path, place: &Place, problems: &mut Problems) -> Access {
+    let mut access = Access::default();
     let text = match path.metadata() {
         Ok(_) => source::read(path),
         Err(error) if is_absent(&error) => {
             problems.warning(place, "", "ignored: the link leads to no file");
-            return grants;
+            return access;
         }
         // The file is not opened, because it could be a FIFO.
         Err(error) => Err(format!("cannot read the file: {error}")),
@@ -120,10 +113,10 @@ fn file(path: &Path, place: &Place, problems: &mut Problems) -> Grants {
         Ok(text) => text,
         Err(error) => {
             problems.error(place, "", error);
-            return Grants { is_incomplete: true, ..grants };
+            return access;
         }
     };
-    let Some(text) = encoding::normalize(&text, place, problems) else { return grants };
+    let Some(text) = encoding::normalize(&text, place, problems) else { return access };
     let tree = parse::parse(&text, &place.file, problems);
     for entry in &tree.root.entries {
         problems.error(&entry.at, &entry.key, "key outside of a uidgid section");
@@ -145,10 +138,10 @@ fn file(path: &Path, place: &Place, problems: &mut Problems) -> Grants {
             } else if entry.value.is_empty() {
                 problems.flaw(&entry.at, &section.key_path(&entry.key), "the name or numeric id is missing");
             }
-            grant(&mut grants, entry, problems);
+            grant(&mut access, entry, problems);
         }
     }
-    grants
+    access
 }
 
 fn look_up_user(name: &str) -> nix::Result<Option<u32>> {
@@ -175,15 +168,15 @@ fn confirm_unknown(database: &str) -> nix::Result<Option<u32>> {
 }
 
 /// Adds a user or group. Other keys and empty values are skipped, because earlier checks have reported them.
-fn grant(grants: &mut Grants, entry: &Entry, problems: &mut Problems) {
+fn grant(access: &mut Access, entry: &Entry, problems: &mut Problems) {
     let value = entry.value.as_str();
     // Lookups stop once the list of errors is full, because each can be a query to a directory server.
     if value.is_empty() || problems.is_full(Severity::Error) {
         return;
     }
     let (ids, what, look_up): (_, _, LookUp) = match entry.key.as_str() {
-        "uid" => (&mut grants.access.users, "user", look_up_user),
-        "gid" => (&mut grants.access.groups, "group", look_up_group),
+        "uid" => (&mut access.users, "user", look_up_user),
+        "gid" => (&mut access.groups, "group", look_up_group),
         _ => return,
     };
     let key = format!("uidgid.{}", entry.key);
@@ -192,7 +185,6 @@ fn grant(grants: &mut Grants, entry: &Entry, problems: &mut Problems) {
         // Some name services report an unknown name with these errors; see getpwnam(3). A host may also lack the file.
         Err(Errno::ENOENT | Errno::ESRCH) => None,
         Err(errno) => {
-            grants.is_incomplete = true;
             let text = format!("cannot look up the {what} {}: {}", quoted(value), io::Error::from(errno));
             return problems.error(&entry.at, &key, text).hint("check the name service, or use the numeric id");
         }
