@@ -43,6 +43,12 @@ fn replace_example(scene: &mut Scene) {
     scene.lab.start(&[1, 2], Evensong);
     scene.await_health("with the example");
     scene.restore_files();
+    // A single node checks its file only on request, and that first request must already show the change.
+    std::thread::sleep(std::time::Duration::from_millis(200));
+    let metrics = scene.evensong(1, "metrics").stdout;
+    assert!(metrics.contains("kind=\"file_changed\""), "{metrics}");
+    let status = scene.evensong(2, "status").stdout;
+    assert!(status.contains("restart the daemon"), "{status}");
     for node in [1, 2] {
         scene.await_only(node, "file_changed", "restart the daemon");
         expect_refusal(scene, node, "restart the daemon");
@@ -101,9 +107,73 @@ fn use_unknown_name(scene: &mut Scene) {
 fn change_id(scene: &mut Scene) {
     scene.start_all();
     scene.change_all(udpu().id(3, 7));
+    scene.await_advice(1, "file_changed", "stop the daemon on node3 before the reload");
+    scene.lab.node(3).signal(Signal::SIGHUP);
+    scene.lab.node(3).wait_for_log("from 3 to 7 (restart the daemon)");
+    scene.lab.node(3).stop();
+    scene.reload().expect_success();
+    scene.lab.node(3).restart();
+}
+
+fn readdress_stopped_node(scene: &mut Scene) {
+    scene.start_all();
+    scene.lab.node(3).stop();
+    scene.shell("ip address add 10.88.0.33/24 dev eth0");
+    edit_all(scene, "10.88.0.3", "10.88.0.33");
+    let done = scene.reload_on(1);
+    assert!(done.code() == Some(7) && done.stderr.contains("(remove the stopped node"), "{done:?}");
+    scene.await_advice(1, "file_changed", "remove the stopped node");
+    scene.lab.reload(one_link().members(&[1, 2]));
+    edit_all(scene, "10.88.0.3", "10.88.0.33");
+    scene.reload().expect_success();
+    scene.lab.node(3).restart();
+}
+
+fn move_link_by_restarts(scene: &mut Scene) {
+    scene.start_all();
+    for node in scene.lab.nodes() {
+        node.shell(&format!("ip address add 10.77.1.{}/24 dev eth1", node.number()));
+    }
+    edit_all(scene, "10.88.1.", "10.77.1.");
+    for (node, pending) in [(3, "node1, node2 have yet to restart"), (1, "node2 has yet to restart")] {
+        restart(scene, node);
+        for viewer in [2, 3] {
+            let problem = scene.await_only(viewer, "file_changed", pending);
+            assert!(problem["what"].as_str().is_some_and(|what| what.contains("different addresses for link 1")));
+        }
+    }
+    restart(scene, 2);
+}
+
+fn swap_ids(scene: &mut Scene) {
+    scene.start_all();
+    scene.change_all(udpu().id(2, 3).id(3, 2));
+    scene.await_ok("the difference without a remedy", |scene| {
+        let problems = scene.problems(&[1], false).remove(0);
+        let is_unclear = |it: &serde_json::Value| {
+            it["advice"] == ""
+                && it["what"].as_str().is_some_and(|what| what.contains("the purpose of that is unclear"))
+        };
+        (!problems.is_empty() && problems.iter().all(is_unclear)).then_some(()).ok_or(format!("{problems:#?}"))
+    });
+    scene.change_all(udpu());
+}
+
+fn misspell_user(scene: &mut Scene) {
+    const GRANTS: &str = "/etc/corosync/uidgid.d/users";
+    let node = scene.lab.node(3);
+    node.shell("mkdir -p /etc/corosync/uidgid.d");
+    node.write(GRANTS, "uidgid {\nuid: 4001\n}\n");
+    scene.start_all();
+    node.write(GRANTS, "uidgid {\nuid: 4001\nuid: no-such-user\n}\n");
     let done = scene.reload_on(3);
-    assert!(done.stderr.contains("from 3 to 7 (restart the daemon)"), "{done:?}");
-    restart(scene, 3);
+    assert!(done.code() == Some(7) && done.stderr.contains("uidgid.d/users:3"), "{done:?}");
+    assert!(node.tool("corosync-cmapctl uidgid.").contains("uidgid.config.uid.4001"));
+    scene.await_only(1, "file_changed", "correct the errors that corosync -t lists");
+    let test = node.program(c_tests::stage::usr().join("sbin/corosync")).arg("-t").run();
+    assert!(test.stderr.contains("uidgid.d/users:3"), "{test:?}");
+    node.write(GRANTS, "uidgid {\nuid: 4001\nuid: 4002\n}\n");
+    scene.reload().expect_success();
 }
 
 fn change_port(scene: &mut Scene) {
@@ -233,6 +303,10 @@ pub static CASES: &[Case] = &[
     Case { name: "new address, udpu", steps: readdress_udpu, ..CASE },
     Case { name: "address replaced by an unknown name", config: knet, steps: use_unknown_name, ..CASE },
     Case { name: "new nodeid", steps: change_id, ..CASE },
+    Case { name: "new address of a stopped node", config: one_link, steps: readdress_stopped_node, ..CASE },
+    Case { name: "rolling restart to a new subnet", config: knet, steps: move_link_by_restarts, ..CASE },
+    Case { name: "swapped ids", steps: swap_ids, ..CASE },
+    Case { name: "misspelt user in uidgid.d", tier: Tier::Always, steps: misspell_user, ..CASE },
     Case { name: "new port of a link", config: knet, steps: change_port, ..CASE },
     Case { name: "nodelist added", steps: add_nodelist, ..CASE },
     Case { name: "node gone without a nodelist", steps: forget_node, ..CASE },

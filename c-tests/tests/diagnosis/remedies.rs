@@ -98,6 +98,9 @@ static REMEDIES: &[(&str, Test)] = &[
     ("restart each daemon that has yet to apply it", By("rollout of wait_for_all")),
     ("put the same file on all nodes and run", By("new token in all files")),
     ("Otherwise restore it", By("example file replaced")),
+    ("Go on with the rolling restart", By("rolling restart to a new subnet")),
+    ("A reload would cut it off", By("new nodeid")),
+    ("correct the errors that corosync -t lists", By("misspelt user in uidgid.d")),
     ("If that is a mistake, correct /etc/hosts", By("name moved")),
     ("Correct the host name or the nodelist", By("name of another node")),
     ("to all nodes, then run corosync-cfgtool -R", By("file not copied")),
@@ -111,6 +114,7 @@ static REMEDIES: &[(&str, Test)] = &[
     ("restart the daemon", By("example file replaced")),
     ("add the new addresses as another link", By("new addresses, knet")),
     ("stop that node, remove it and reload", By("new address, udpu")),
+    ("remove the stopped node and reload", By("new address of a stopped node")),
     ("add the new name to /etc/hosts or DNS", By("address replaced by an unknown name")),
     ("then add it with the new port", By("new port of a link")),
 
@@ -207,7 +211,9 @@ fn remedies_in_the_source() -> BTreeSet<String> {
         let is_string = literal.before.ends_with("format!(") || literal.after.starts_with(".to_owned()");
         !is_string && literal.text.split_whitespace().count() > 2
     });
-    [of_diagnosis, of_reloads, of_core].concat().into_iter().collect()
+    let of_inspector =
+        find(&["daemon/src/health/inspector.rs"], |literal| literal.before.ends_with("CORRECT: &str = "));
+    [of_diagnosis, of_reloads, of_inspector, of_core].concat().into_iter().collect()
 }
 
 #[test]

@@ -79,6 +79,9 @@ fn problem_text(problem: &Problem, colours: Colours) -> String {
         Severity::Warning => (" !", Color::Yellow),
     };
     let what = colours.paint(&format!("{mark} {}", problem.what), ContentStyle::new().with(colour));
+    if problem.advice.is_empty() {
+        return format!("{what}\n");
+    }
     format!("{what}\n   {}\n", problem.advice)
 }
 

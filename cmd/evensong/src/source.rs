@@ -17,7 +17,7 @@ use evensong_command::{
 use evensong_core::stats::{health, membership};
 use evensong_daemon::health::{IPV6_EXTRA, TRACKED_VOTES};
 use evensong_daemon::net::path_mtu::path_mtu_to;
-use evensong_daemon::HEALTH_PROBLEMS;
+use evensong_daemon::{HEALTH_CHECKING, HEALTH_PROBLEMS};
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::{NodeId, RingId};
@@ -134,6 +134,17 @@ impl Source {
         Ok([self.config.all("").map_err(lost)?, self.statistics.all("").map_err(lost)?])
     }
 
+    /// Waits for the check of the configuration file that a single node starts on request. A slow name server must not
+    /// hold up the status, so the wait is limited.
+    fn await_check(&self) {
+        const WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(1);
+        const POLL: std::time::Duration = std::time::Duration::from_micros(200);
+        let began = std::time::Instant::now();
+        while self.statistics.number(HEALTH_CHECKING) == Ok(Some(1)) && began.elapsed() < WAIT_MAX {
+            std::thread::sleep(POLL);
+        }
+    }
+
     /// The current status.
     pub fn status(&mut self) -> Result<Snapshot, Failure> {
         self.snapshot().map(|(snapshot, _)| snapshot)
@@ -146,6 +157,7 @@ impl Source {
         let listed = read(&self.config, "nodelist.node.")?;
         let seen = read(&self.config, "runtime.members.")?;
         let sent = read(&self.config, "runtime.services.cpg.")?;
+        self.await_check();
         let statistics = read(&self.statistics, "stats.")?;
         let own = self.own()?;
         let text = |key| self.config.text(key).map_err(lost);

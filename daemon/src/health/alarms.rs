@@ -150,7 +150,8 @@ impl Alarms {
 
 fn raise(problem: &Problem) -> Record {
     if is_logged_here(problem) {
-        log::warning!(Subsystem::Main, "{}. {}", problem.what, problem.advice);
+        let separator = if problem.advice.is_empty() { "" } else { ". " };
+        log::warning!(Subsystem::Main, "{}{separator}{}", problem.what, problem.advice);
     }
     record(event::PROBLEM, problem)
 }

@@ -87,6 +87,11 @@ impl Guarded {
         is_stale
     }
 
+    /// Whether the problems may lack a change of the files, because the check that a query has started still runs.
+    pub fn awaits_check(&self) -> bool {
+        !self.is_stopped && self.health.awaits_check
+    }
+
     /// The time of the last review.
     pub fn reviewed(&self) -> Option<Instant> {
         self.health.reviewed

@@ -6,16 +6,17 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{sync_channel, Receiver, RecvTimeoutError, SyncSender};
+use std::sync::mpsc::{sync_channel, Receiver, RecvTimeoutError, SyncSender, TrySendError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use evensong_core::containment::contain_panic;
+use evensong_proto::Value;
 use nix::sys::statvfs::statvfs;
 use nix::unistd::{access, AccessFlags};
 
 use super::setup::Setup;
-use super::summary::{Finding, Kind};
+use super::summary::{Edit, Finding, Kind};
 use crate::config::{self, Concern, Host, Problem, Source};
 use crate::failures::{self, Operation};
 use crate::log::{self, Subsystem};
@@ -29,6 +30,8 @@ const RECHECK: Duration = Duration::from_secs(60);
 /// Replaces `RECHECK` while a check has a finding. The operator may repair the fault in DNS or in a file that is not
 /// watched, and only a repeated check notices that.
 const RECHECK_FAULT: Duration = Duration::from_secs(10);
+/// The remedy for a file with an error that a start tolerates and a reload does not.
+const CORRECT: &str = "correct the errors that corosync -t lists there, and reload";
 const HOSTS: &str = "/etc/hosts";
 /// The number of bytes by which a full IPv6 packet exceeds `netmtu`.
 pub const IPV6_EXTRA: u32 = 3;
@@ -36,17 +39,20 @@ pub const IPV6_EXTRA: u32 = 3;
 /// The address in use for each node and link.
 pub type Addresses = BTreeMap<(u32, u8), IpAddr>;
 
-/// The active configuration and addresses, which the files are compared with.
+/// The active configuration, addresses and members, which the files are compared with.
 #[derive(Debug)]
 struct Baseline {
     setup: Arc<Setup>,
     addresses: Addresses,
+    members: Vec<u32>,
 }
 
 #[derive(Clone, Debug)]
 struct Shared {
     baseline: Arc<Baseline>,
     findings: Vec<Finding>,
+    /// When the thread last published the findings about the files.
+    checked_at: Option<Instant>,
 }
 
 /// The event loop's handle to the inspector thread.
@@ -65,7 +71,8 @@ fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
 
 impl Inspector {
     pub fn start(setup: Arc<Setup>) -> Inspector {
-        let own = Shared { baseline: Arc::new(Baseline { setup, addresses: Addresses::new() }), findings: Vec::new() };
+        let baseline = Arc::new(Baseline { setup, addresses: Addresses::new(), members: Vec::new() });
+        let own = Shared { baseline, findings: Vec::new(), checked_at: None };
         let (shared, (wake, woken)) = (Arc::new(Mutex::new(own.clone())), sync_channel(1));
         let for_thread = Arc::clone(&shared);
         let work = move || {
@@ -81,21 +88,22 @@ impl Inspector {
         Inspector { shared, own, wake }
     }
 
-    /// Tells the thread which configuration and addresses are active, and returns its latest findings for that
+    /// Tells the thread which configuration, addresses and members are active, and returns its latest findings for that
     /// configuration.
-    pub fn compare_with(&mut self, setup: &Arc<Setup>, addresses: Addresses) -> Vec<Finding> {
+    pub fn compare_with(&mut self, setup: &Arc<Setup>, addresses: Addresses, members: &[u32]) -> Vec<Finding> {
         let is_reloaded = !Arc::ptr_eq(setup, &self.own.baseline.setup);
         if is_reloaded {
             self.own.findings.clear();
         }
-        if is_reloaded || addresses != self.own.baseline.addresses {
-            self.own.baseline = Arc::new(Baseline { setup: Arc::clone(setup), addresses });
+        if is_reloaded || addresses != self.own.baseline.addresses || members != self.own.baseline.members {
+            self.own.baseline = Arc::new(Baseline { setup: Arc::clone(setup), addresses, members: members.to_vec() });
         }
         if let Ok(mut shared) = self.shared.try_lock() {
             if Arc::ptr_eq(setup, &shared.baseline.setup) {
                 self.own.findings.clone_from(&shared.findings);
             }
             if !Arc::ptr_eq(&self.own.baseline, &shared.baseline) {
+                self.own.checked_at = None;
                 *shared = self.own.clone();
                 self.hurry();
             }
@@ -103,9 +111,20 @@ impl Inspector {
         self.own.findings.clone()
     }
 
-    /// Wakes the thread, so that it checks for changed files at once.
-    pub fn hurry(&self) {
-        let _asked_already = self.wake.try_send(());
+    /// When the thread last finished a check of the files.
+    pub fn checked_at(&mut self) -> Option<Instant> {
+        if let Ok(shared) = self.shared.try_lock() {
+            if Arc::ptr_eq(&self.own.baseline.setup, &shared.baseline.setup) {
+                self.own.findings.clone_from(&shared.findings);
+                self.own.checked_at = shared.checked_at;
+            }
+        }
+        self.own.checked_at
+    }
+
+    /// Wakes the thread, so that it checks for changed files at once. Returns false if the thread does not run.
+    pub fn hurry(&self) -> bool {
+        !matches!(self.wake.try_send(()), Err(TrySendError::Disconnected(())))
     }
 }
 
@@ -131,6 +150,7 @@ fn run(shared: &Mutex<Shared>, woken: &Receiver<()>) {
             let mut shared = lock(shared);
             if Arc::ptr_eq(setup, &shared.baseline.setup) {
                 shared.findings = findings.iter().chain(&names.findings).cloned().collect();
+                shared.checked_at = Some(Instant::now());
             }
         };
         // Publish before resolving names too, so that a slow name server does not delay the other findings.
@@ -179,7 +199,7 @@ fn watched_files(setup: &Setup) -> Vec<PathBuf> {
 
 /// Loads the configuration as a start would, and compares it with the running one. A node that has no peers, and would
 /// get none, reports only whether the start would fail or a reload would be refused.
-fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
+fn next_start(Baseline { setup: active, members, .. }: &Baseline) -> Vec<Finding> {
     let source = match &active.source {
         Source::File(_) => active.source.clone(),
         // A file may have appeared since the start.
@@ -193,7 +213,7 @@ fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
         Err(rejected) => return vec![Finding::new(Kind::StartFails, rejected.first())],
     };
     let next = Setup::new(&config);
-    let mut findings = Vec::from_iter(file_change(active, &next));
+    let mut findings = Vec::from_iter(file_change(active, &next, members));
     if !active.has_peers && !next.has_peers {
         findings.retain(|change| !change.advice.is_empty());
         return findings;
@@ -206,13 +226,15 @@ fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
 }
 
 /// Reports the essential settings in which a valid file differs from the active configuration, and how to apply them.
-fn file_change(active: &Setup, next: &Setup) -> Option<Finding> {
+fn file_change(active: &Setup, next: &Setup, members: &[u32]) -> Option<Finding> {
     let changed = active.essentials.iter().filter(|(name, value)| next.essentials.get(*name) != Some(value));
     let mut changed: Vec<&str> = changed.map(|(name, _)| name.as_str()).collect();
     if changed.is_empty() && next.keys == active.keys {
         return None;
     }
-    let reloaded = config::reload(active.source.clone(), &active.keys).for_start();
+    let mut before = active.keys.clone();
+    before.extend(members.iter().map(|id| (format!("runtime.members.{id}.status"), Value::text("joined"))));
+    let reloaded = config::reload(active.source.clone(), &before).for_start();
     let refusal = reloaded.as_ref().err().and_then(|rejected| rejected.0.first());
     if changed.is_empty() {
         // Any change is essential if it blocks all reloads.
@@ -220,8 +242,17 @@ fn file_change(active: &Setup, next: &Setup) -> Option<Finding> {
     }
     let applies_all = |config| Setup::new(config).reloaded_over(active).essentials == next.essentials;
     let needs_restart = !reloaded.as_ref().is_ok_and(applies_all);
-    let advice = refusal.map(|problem| problem.hint.clone()).unwrap_or_default();
-    Some(Finding { figure: needs_restart.into(), advice, ..Finding::new(Kind::FileChanged, changed.join(", ")) })
+    let is_dropped = |id: &u32| *id != active.node && !next.layout.discovery && !next.layout.nodes.contains_key(id);
+    let dropped = members.iter().copied().find(is_dropped);
+    let mut edit = Edit { addresses: next.layout.link_digests(), dropped, doubt: None };
+    let mut finding = Finding { figure: needs_restart.into(), ..Finding::new(Kind::FileChanged, changed.join(", ")) };
+    match refusal {
+        Some(error) if error.concern != Some(Concern::Refused) => finding.advice = CORRECT.to_owned(),
+        Some(change) if change.hint.is_empty() => edit.doubt = Some(change.text.clone()),
+        Some(change) => finding.advice.clone_from(&change.hint),
+        None => {}
+    }
+    Some(Finding { edit: Some(edit), ..finding })
 }
 
 fn concern(note: &Problem) -> Option<Finding> {
@@ -236,7 +267,7 @@ fn concern(note: &Problem) -> Option<Finding> {
 
 /// Detects that this host's name selects one node of the nodelist, while the host has the address of another. The
 /// finding has the text of the warning that `corosync -t` prints.
-fn wrong_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
+fn wrong_name(Baseline { setup, addresses, .. }: &Baseline) -> Vec<Finding> {
     let host = Host::this();
     if !setup.has_peers || addresses.iter().any(|((node, _), address)| *node == setup.node && host.has(*address)) {
         return Vec::new();
@@ -246,7 +277,7 @@ fn wrong_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
 }
 
 /// The first name that no longer resolves to the address in use.
-fn moved_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
+fn moved_name(Baseline { setup, addresses, .. }: &Baseline) -> Vec<Finding> {
     let named = addresses.iter().filter(|_| setup.has_peers).filter_map(|((node, link), used)| {
         let host = setup.layout.nodes.get(node)?.hosts.get(link).filter(|host| host.parse::<IpAddr>().is_err())?;
         Some((host, link, used))
@@ -281,7 +312,7 @@ fn state_dir(dir: &Path) -> Result<(), nix::Error> {
 
 /// Finds the peers whose path MTU is too small for a full packet. This is skipped for knet, which adapts its packet
 /// size.
-fn path_mtu(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
+fn path_mtu(Baseline { setup, addresses, .. }: &Baseline) -> Vec<Finding> {
     let mut findings = Vec::new();
     let is_measured = |node: u32| node != setup.node && setup.layout.transport != TransportKind::Knet;
     for ((node, _), address) in addresses.iter().filter(|((node, _), _)| is_measured(*node)) {

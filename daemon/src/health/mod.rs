@@ -103,6 +103,8 @@ pub struct Health {
     overload: OverloadWatch,
     reloads: Reloads,
     inspector: Inspector,
+    /// Whether the latest query has started a check of the files, for which its client should wait.
+    awaits_check: bool,
     alarms: Alarms,
     history: History,
     /// Whether the partition is quorate, and since when.
@@ -140,6 +142,7 @@ impl Health {
             overload: OverloadWatch::default(),
             reloads: Reloads::default(),
             inspector: Inspector::start(Arc::clone(&setup)),
+            awaits_check: false,
             alarms: Alarms::default(),
             history,
             quorum: None,
@@ -290,10 +293,11 @@ impl Health {
     /// must run one first.
     fn on_query(&mut self, now: Instant) -> bool {
         let is_stale = self.reviewed.is_none_or(|at| now - at >= SOON);
-        if is_stale {
-            self.inspector.hurry();
-        }
-        is_stale
+        let checked: Option<Instant> = self.inspector.checked_at();
+        // A node with peers checks its files regularly, so its clients need not wait for that.
+        let is_checking = checked.is_none_or(|at| now - at >= SOON) && self.inspector.hurry();
+        self.awaits_check = is_checking && !self.setup.has_peers;
+        is_stale || checked > self.reviewed
     }
 
     /// Updates the evidence and the diagnosis. `report` is the node's answer to `Input::CheckHealth`.
@@ -308,7 +312,7 @@ impl Health {
     ) {
         (self.reviewed, self.due, self.urgent) = (Some(now), now + INTERVAL + self.slack(), false);
         let used = node.links().iter().filter_map(|link| Some(((link.node.0, link.number.0), link.address?)));
-        let mut findings = self.inspector.compare_with(&self.setup, used.collect());
+        let mut findings = self.inspector.compare_with(&self.setup, used.collect(), &self.peers.members);
         self.recognize_outdated(node, now);
         findings.extend(failure_findings(&findings, now));
         findings.extend(self.own_findings(node, &report, server, now));
@@ -317,7 +321,8 @@ impl Health {
         let settings = self.setup.shared_settings(node.config(), |key| node.map().get(key));
         let (ring, version) = (self.peers.ring.seq, std::mem::take(&mut self.summary.version));
         let (reload, replicas) = (self.reloads.last.clone(), Replicas::new(node.replica_notices()));
-        self.summary = Summary { ring, version, settings, reload, findings, replicas }.bounded();
+        let addresses = self.setup.layout.link_digests();
+        self.summary = Summary { ring, version, settings, addresses, reload, findings, replicas }.bounded();
         let progress = now.checked_sub(duration(report.since_progress)).unwrap_or(now);
         self.problems = diagnose(&self.cluster(node, report));
         self.record_changes(progress, now);

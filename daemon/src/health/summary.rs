@@ -138,6 +138,24 @@ pub struct Finding {
     pub advice: String,
     /// A measurement, whose unit depends on the kind. With several peers, it is the worst of their values.
     pub figure: u64,
+    /// What the reporter's file changes, for `Kind::FileChanged`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edit: Option<Edit>,
+}
+
+/// A digest of all nodes' addresses on each link.
+pub type LinkDigests = BTreeMap<u8, u32>;
+
+/// How a configuration file differs from the active configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Edit {
+    /// The addresses in the file.
+    pub addresses: LinkDigests,
+    /// A running member whose id the file lacks.
+    pub dropped: Option<u32>,
+    /// The change, if its purpose is unclear.
+    pub doubt: Option<String>,
 }
 
 impl Finding {
@@ -185,6 +203,8 @@ pub struct Summary {
     pub version: String,
     /// The settings that must agree; long ones as digests.
     pub settings: BTreeMap<String, String>,
+    /// The addresses in the active configuration.
+    pub addresses: LinkDigests,
     /// The latest reload.
     pub reload: Option<Reload>,
     /// The evidence.
@@ -205,7 +225,9 @@ impl Summary {
             .retain(|finding| remaining.checked_sub(finding.peers.len()).map(|rest| remaining = rest).is_some());
         self.settings =
             self.settings.into_iter().filter(|(name, _)| name.len() <= TEXT_MAX).take(SETTINGS_MAX).collect();
-        let details = self.findings.iter_mut().flat_map(|finding| [&mut finding.detail, &mut finding.advice]);
+        let details = self.findings.iter_mut().flat_map(|Finding { detail, advice, edit, .. }| {
+            [detail, advice].into_iter().chain(edit.iter_mut().flat_map(|edit| &mut edit.doubt))
+        });
         let error = self.reload.iter_mut().flat_map(|reload| reload.error.iter_mut().chain(&mut reload.not_applied));
         for text in details.chain(error).chain(self.settings.values_mut()).chain([&mut self.version]) {
             text.truncate(text.char_indices().nth(TEXT_MAX).map_or(text.len(), |(at, _)| at));

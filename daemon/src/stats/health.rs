@@ -12,6 +12,8 @@ use crate::health::Guarded;
 pub const PROBLEMS: &str = "stats.health.problems.";
 /// The prefix of the nodes' records, by node id.
 const NODES: &str = "stats.health.nodes.";
+/// 1 while the problems await a check of the configuration file.
+pub const CHECKING: &str = "stats.health.checking";
 
 /// Remembers which health keys are in the statistics map, so that obsolete ones can be deleted.
 #[derive(Debug, Default)]
@@ -24,18 +26,20 @@ pub struct HealthKeys {
 impl HealthKeys {
     /// Whether a query for this key or prefix may match a health key.
     pub fn overlap(prefix: &str) -> bool {
-        [PROBLEMS, NODES].iter().any(|own| own.starts_with(prefix) || prefix.starts_with(own))
+        [PROBLEMS, NODES, CHECKING].iter().any(|own| own.starts_with(prefix) || prefix.starts_with(own))
     }
 
-    /// Edits that make the map show the last diagnosis run; none if the map shows that run already.
+    /// Edits that make the map show the last diagnosis run.
     pub fn refresh(&mut self, health: &mut Guarded, now: Instant) -> Vec<MapEdit> {
+        let mut edits =
+            vec![MapEdit::SetStat { key: CHECKING.to_owned(), value: Value::U8(health.awaits_check().into()) }];
         if std::mem::replace(&mut self.review, health.reviewed()) == health.reviewed() {
-            return Vec::new();
+            return edits;
         }
         let nodes = health.records(now).into_iter().map(|(node, record)| (format!("{NODES}{node}"), record));
         let problems = health.problems().iter().enumerate();
         let problems = problems.map(|(at, problem)| (format!("{PROBLEMS}{at:02}"), serde_json::json!(problem)));
-        let (mut gone, mut edits) = (std::mem::take(&mut self.keys), Vec::new());
+        let mut gone = std::mem::take(&mut self.keys);
         for (key, json) in problems.chain(nodes) {
             gone.remove(&key);
             self.keys.insert(key.clone());

@@ -5,7 +5,7 @@ mod ipc;
 mod network;
 mod process;
 
-pub use health::{HealthKeys, PROBLEMS as HEALTH_PROBLEMS};
+pub use health::{HealthKeys, CHECKING as HEALTH_CHECKING, PROBLEMS as HEALTH_PROBLEMS};
 pub use ipc::IpcKeys;
 pub use network::{foreign_protocol, network_fault, session_cipher};
 pub use process::{longest_iteration, pauses, sentinel, Pause, CONFIG_FILE};

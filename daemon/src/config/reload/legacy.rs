@@ -3,7 +3,7 @@
 use evensong_proto::Value;
 
 use crate::config::keys::tree::Section;
-use crate::config::problem::Problems;
+use crate::config::problem::{Concern, Problems};
 use crate::config::settings::legacy::{applies, ADDRESS_KEY, ID_KEY};
 use crate::config::settings::map::Keys;
 use crate::config::settings::totem;
@@ -13,12 +13,15 @@ pub fn check(root: &Section, before: &Keys, after: &Keys, problems: &mut Problem
     let was_legacy = !before.contains_key("nodelist.local_node_pos")
         && before.get("evensong.single_node").and_then(Value::as_text) != Some("yes");
     if was_legacy != applies(root) {
-        problems.error(&root.at, "nodelist", "a reload cannot add or remove the nodelist").hint("restart the daemon");
+        problems
+            .error(&root.at, "nodelist", "a reload cannot add or remove the nodelist")
+            .concern(Concern::Refused)
+            .hint("restart the daemon");
     } else if let Some(key) = [ADDRESS_KEY, ID_KEY]
         .iter()
         .find(|key| was_legacy && !problems.rejected() && before.get(**key) != after.get(**key))
     {
         let text = "a reload cannot change the local address or node id";
-        problems.error(&totem::place(root), key, text).hint("restart the daemon");
+        problems.error(&totem::place(root), key, text).concern(Concern::Refused).hint("restart the daemon");
     }
 }

@@ -9,18 +9,14 @@
 
 mod ignored;
 mod legacy;
-
-use std::net::IpAddr;
+mod nodes;
 
 use evensong_core::map::Map;
-use evensong_proto::ids::NodeId;
-use evensong_proto::Value;
 
 use crate::config::host::Host;
 use crate::config::keys::tree::Section;
-use crate::config::problem::{Concern, Problem, Problems, Severity, Topic};
+use crate::config::problem::{Concern, Problems, Topic};
 use crate::config::settings::map::{value, Keys};
-use crate::config::settings::nodes::{Node, LINKS_MAX};
 use crate::config::settings::Settings;
 
 /// The keys of `quorum` that the votequorum service reads only at the start. As in corosync, cmap shows their new
@@ -50,7 +46,7 @@ pub fn check(settings: &Settings, before: &Keys, host: &Host, problems: &mut Pro
 
     let Some(cluster) = &settings.cluster else { return };
     if let Some(local) = &cluster.local {
-        check_nodes(local.node, &settings.nodes, &cluster.ids, before, host, problems.about(Topic::NodeChanges));
+        nodes::check(local.node, &settings.nodes, &cluster.ids, before, host, problems.about(Topic::NodeChanges));
     }
     legacy::check(root, before, &cluster.keys, problems.about(Topic::LegacyChanges));
     ignored::check(before, &cluster.keys, problems);
@@ -67,93 +63,14 @@ fn check_quorum(root: &Section, before: &Keys, problems: &mut Problems) {
     }
 }
 
-/// Reports the changes that reject a reload. `id` is the local node's id in the new file, and `ids` are the ids of
-/// `nodes`.
-fn check_nodes(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &Host, problems: &mut Problems) {
-    let own = before.get("nodelist.local_node_pos").and_then(Value::as_u64);
-    let own = own.and_then(|at| before.get(&format!("nodelist.node.{at}.nodeid"))).and_then(Value::as_u64);
-    if let Some(own) = own.filter(|own| *own != u64::from(id.0)) {
-        let at = nodes.iter().zip(ids).find(|(_, other)| **other == id).map(|(node, _)| &node.at);
-        let text = format!("a reload cannot change the local nodeid from {own} to {}", id.0);
-        problems.add(Severity::Error, at, "nodelist.node.nodeid", text).hint("restart the daemon");
-    }
-    for (node, id) in nodes.iter().zip(ids) {
-        let same = |key: &&String| key.ends_with(".nodeid") && before.get(*key) == Some(&Value::U32(id.0));
-        let Some(old) = before.keys().find(same).and_then(|key| key.strip_suffix(".nodeid")) else { continue };
-        for link in 0..LINKS_MAX {
-            let Some((new, line)) = &node.addresses[link] else { continue };
-            let Some(old) = before.get(&format!("{old}.ring{link}_addr")).and_then(Value::as_text) else { continue };
-            if old == new {
-                continue;
-            }
-            let key = format!("nodelist.node.ring{link}_addr");
-            let change = format!("the address of {} from {old} to {new}", node.label());
-            match compare_hosts(old, new, host) {
-                Hosts::Same => {}
-                Hosts::OldUnknown(reason) => {
-                    let text = format!("changing {change} without checking that both are one host: {reason}");
-                    problems.warning(line, &key, text);
-                }
-                Hosts::NewUnknown(reason) => {
-                    let text = format!("cannot check the change of {change}: {reason}");
-                    problems.error(line, &key, text).hint("add the new name to /etc/hosts or DNS, and reload");
-                }
-                Hosts::Different => {
-                    advise_on_address(problems.error(line, &key, format!("a reload cannot change {change}")), before);
-                }
-            }
-        }
-    }
-}
-
-/// Adds the hint how to give a node another address.
-fn advise_on_address(problem: &mut Problem, before: &Keys) {
-    // A single node, such as one that has started with a distribution's example file, has no ring to preserve.
-    let has_peers = before.contains_key("nodelist.node.1.nodeid");
-    let is_knet = matches!(before.get("totem.transport").and_then(Value::as_text), None | Some("knet"));
-    if !has_peers {
-        problem.hint("restart the daemon");
-    } else if is_knet {
-        problem.hint("add the new addresses as another link and reload, then remove the old link and reload");
-    } else {
-        problem.hint("stop that node, remove it and reload; then add it with the new address, reload and start it");
-    }
-}
-
-/// How the old and the new name or address of a node relate.
-enum Hosts {
-    /// They resolve to a common address.
-    Same,
-    Different,
-    /// The old name does not resolve, for this reason. It may be replaced by anything, so that an operator can repair
-    /// the file.
-    OldUnknown(String),
-    /// Only the new name does not resolve.
-    NewUnknown(String),
-}
-
-/// Compares two names or addresses. The address that the link uses is not compared. Neither name need resolve to it any
-/// more, because the transport keeps a working link's address even if its name has moved to another.
-fn compare_hosts(old: &str, new: &str, host: &Host) -> Hosts {
-    let names = [old, new].into_iter().filter(|name| name.parse::<IpAddr>().is_err());
-    let found = host.resolve(&Vec::from_iter(names.map(str::to_owned)));
-    let addresses = |name: &str| match (name.parse::<IpAddr>(), found.get(name)) {
-        (Ok(address), _) => Ok(vec![address]),
-        (_, Some(addresses)) => Ok(addresses.clone()),
-        (_, None) => Err(format!("cannot resolve {name}: {}", found.failure(name).unwrap_or_default())),
-    };
-    match (addresses(old), addresses(new)) {
-        (Err(reason), _) => Hosts::OldUnknown(reason),
-        (_, Err(reason)) => Hosts::NewUnknown(reason),
-        (Ok(old), Ok(new)) if old.iter().any(|address| new.contains(address)) => Hosts::Same,
-        _ => Hosts::Different,
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::net::IpAddr;
     use std::path::Path;
     use std::sync::Arc;
+
+    use evensong_proto::ids::NodeId;
+    use evensong_proto::Value;
 
     use super::*;
     use crate::config::load::{load_text, Outcome};
@@ -304,6 +221,28 @@ mod tests {
             let moved = host().with_names(|_| Ok(vec![[127, 0, 0, 9].into()]));
             assert_eq!(load(moved, Some(&before)).node.nodes, [NodeId(1), NodeId(id)]);
         }
+    }
+
+    #[test]
+    fn the_hint_for_a_new_address_follows_the_names_and_the_running_nodes() {
+        let file = format!(
+            "{}node {{\nname: c\nnodeid: 3\nring0_addr: 127.0.0.3\n}}\n}}\n",
+            FILE.trim_end_matches("}\n").to_owned() + "}\n"
+        );
+        let file = file.replace("udpu", "knet");
+        let hint = |members: &[u32], edits: &[(&str, &str)]| {
+            let mut before = load(&file, None).config.expect("a valid file").keys;
+            before.extend(members.iter().map(|id| (format!("runtime.members.{id}.status"), Value::text("joined"))));
+            let text = edits.iter().fold(file.clone(), |text, (from, to)| text.replace(from, to));
+            load(&text, Some(&before)).for_start().expect_err("a refusal").0.remove(0).hint
+        };
+        let (moved, renamed) = (("127.0.0.3", "127.0.0.9"), ("name: c", "name: d"));
+        assert!(hint(&[1, 2], &[moved]).starts_with("remove the stopped node"));
+        assert!(hint(&[1, 2], &[moved, renamed]).starts_with("remove the stopped node"));
+        assert!(hint(&[1, 2, 3], &[moved]).starts_with("stop that node"));
+        assert!(hint(&[1, 2, 3], &[moved, ("127.0.0.2", "127.0.0.8")]).starts_with("add the new addresses"));
+        assert_eq!(hint(&[1, 2, 3], &[moved, renamed]), "");
+        assert_eq!(hint(&[1, 2, 3], &[("id: 2", "id: x"), ("id: 3", "id: 2"), ("id: x", "id: 3")]), "");
     }
 
     #[test]

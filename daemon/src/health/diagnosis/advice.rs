@@ -13,6 +13,11 @@ impl Advice {
         Advice(text.into())
     }
 
+    /// No remedy, because a wrong one would do harm.
+    pub fn none() -> Advice {
+        Advice(String::new())
+    }
+
     /// Adds a sentence.
     #[must_use]
     pub fn and(self, next: Advice) -> Advice {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use evensong_core::config::DataPath;
 
+use crate::health::summary::LinkDigests;
 use crate::net::TransportKind;
 
 /// Maximum number of nodes that a message lists by name.
@@ -43,6 +44,17 @@ impl Layout {
             TransportKind::Udp => "udp",
             TransportKind::Udpu => "udpu",
         }
+    }
+
+    /// A digest of all nodes' addresses on each link, as the file spells them.
+    pub fn link_digests(&self) -> LinkDigests {
+        let mut hashers: BTreeMap<u8, crc32fast::Hasher> = BTreeMap::new();
+        for (link, host) in self.nodes.values().flat_map(|node| &node.hosts) {
+            let hasher = hashers.entry(*link).or_default();
+            hasher.update(host.as_bytes());
+            hasher.update(b" ");
+        }
+        hashers.into_iter().map(|(link, hasher)| (link, hasher.finalize())).collect()
     }
 
     /// A node's name, or else its first address or its id.

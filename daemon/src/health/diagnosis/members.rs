@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use evensong_core::service::votequorum::info_flag::{DEVICE, DEVICE_ALIVE, DEVICE_VOTES};
 
 use super::advice::{advice, Advice};
-use super::{Cause, Cluster, Layout, Problem};
+use super::{changes, Cause, Cluster, Layout, Problem};
 use crate::health::summary::{Finding, Kind};
 
 /// Of the settings that members compare, those that a reload does not change.
@@ -65,6 +65,7 @@ fn own_findings<'a>(cluster: &'a Cluster<'_>) -> impl Iterator<Item = Problem> +
         let finding = Finding { link, figure, advice: advice.clone(), ..Finding::new(kind, detail) };
         let (what, advice) = match kind {
             Kind::LocalLink => local_link(cluster, &nodes, &finding),
+            Kind::FileChanged => changes::describe(cluster, &nodes, &finding),
             Kind::Service => (format!("On {}: {detail}", cluster.layout.names(&nodes)), Advice::passed_on(advice)),
             _ => describe(cluster.layout, &nodes, &finding)?,
         };
@@ -94,7 +95,7 @@ fn local_link(cluster: &Cluster<'_>, nodes: &[u32], Finding { link, detail, .. }
 fn describe(
     layout: &Layout,
     nodes: &[u32],
-    Finding { kind, detail, advice, figure, .. }: &Finding,
+    Finding { kind, detail, figure, .. }: &Finding,
 ) -> Option<(String, Advice)> {
     let names = layout.names(nodes);
     let (what, advice) = match kind {
@@ -109,21 +110,6 @@ fn describe(
         Kind::KeyChanged => (
             format!("The key, cipher or hash on disk on {names} is not the one in use, so a restart would isolate the node"),
             advice!("Restore it from another member, or put the new one on all nodes and run corosync-cfgtool -R"),
-        ),
-        // For this kind, `figure` is 1 if a reload cannot apply the change. If a reload would even be refused, `advice`
-        // has the remedy that the refusal names.
-        Kind::FileChanged if !advice.is_empty() => (
-            format!("The file on {names} differs from the active configuration in {detail}, which a reload cannot apply"),
-            advice!("To apply it, {advice}. Otherwise restore it"),
-        ),
-        Kind::FileChanged if *figure != 0 => (
-            format!("The file on {names} differs from the active configuration in {detail}, which a reload cannot apply"),
-            advice!("Restore it, or put the same file on all nodes and restart each daemon that has yet to apply it; \
-             evensong report there shows the changes"),
-        ),
-        Kind::FileChanged => (
-            format!("The file on {names} differs from the active configuration in {detail}"),
-            advice!("Restore it, or put the same file on all nodes and run corosync-cfgtool -R; evensong report there shows the changes"),
         ),
         Kind::NameMoved => (
             format!("On {names}, {detail}"),

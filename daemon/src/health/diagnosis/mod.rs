@@ -8,6 +8,7 @@
 mod absent;
 mod advice;
 mod causes;
+mod changes;
 mod layout;
 mod links;
 mod members;
@@ -90,7 +91,7 @@ pub struct Problem {
     pub link: Option<u8>,
     /// The text that tells the operator what is wrong.
     pub what: String,
-    /// The remedy.
+    /// The remedy; empty if none is certain.
     pub advice: String,
     /// The replica concerned.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -185,6 +186,9 @@ pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
     // If a link or delivery problem exists, retransmits are only its symptom.
     let is_explained = problems.iter().any(|problem| problem.link.is_some() || problem.kind == Kind::Delivery);
     problems.extend(members::problems(cluster).into_iter().filter(|it| it.kind != Kind::Retransmits || !is_explained));
+    if let Some(readdressing) = changes::Readdressing::find(cluster) {
+        readdressing.explain(cluster, &mut problems);
+    }
     causes::merge_symptoms(&mut problems);
     if cluster.layout.is_sandbox {
         problems = problems.into_iter().map(sandbox::advise).collect();
