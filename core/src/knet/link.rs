@@ -54,6 +54,8 @@ pub(super) struct Link {
     pub pinged: Option<Instant>,
     /// The mean round-trip time in nanoseconds.
     latency: u64,
+    /// When the peer began to answer, or resumed that after a silence. Earlier pings may have waited for its start.
+    answers_since: Option<Instant>,
     /// The time of the last pong, and the value of [`Local::carried`] at that time.
     carried: (Instant, u64),
     reported: Reported,
@@ -73,6 +75,7 @@ impl Link {
             verified: Instant(0),
             pinged: None,
             latency: 0,
+            answers_since: None,
             carried: (Instant(0), 0),
             reported: Reported { up: false, failing: false, impaired: false, valid: true, mtu: 0, black_hole: None },
         };
@@ -198,7 +201,10 @@ impl Link {
         self.carried = (now, carried);
         self.quality.on_answer(answer, fastest, now);
         let timely = answer.round_trip <= self.settings.ping_timeout;
-        if timely {
+        if now.since(since) > self.settings.ping_interval + self.settings.ping_timeout {
+            self.answers_since = None;
+        }
+        if timely && ping.sent >= *self.answers_since.get_or_insert(now) {
             self.record_latency(answer.round_trip);
         }
         timely

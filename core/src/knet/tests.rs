@@ -250,6 +250,19 @@ fn a_peer_is_a_silent_recipient_from_its_first_missing_pong_until_the_grace_peri
     assert_eq!(silent(&pair), []);
 }
 
+#[test]
+fn a_ping_that_has_waited_for_a_starting_peer_does_not_count_as_latency() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.engines = [0, 1].map(|side| engine(side, Policy::Passive, pair.now));
+    pair.delay = [[8_000_000, 0]; 2];
+    pair.run(5);
+    pair.delay = [[0; 2]; 2];
+    pair.run(3000);
+    for (_, _, link) in pair.engines[0].stats().links {
+        assert!(link.latency_samples > 0 && link.latency_max < 1000, "{link:?}");
+    }
+}
+
 /// Runs the pair for this long, and returns the debug lines of its first engine.
 fn explained(pair: &mut Pair, ms: usize) -> String {
     let mut lines = String::new();
