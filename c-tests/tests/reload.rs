@@ -223,3 +223,40 @@ fn a_node_removed_by_a_reload_does_not_disturb_the_ring() {
     let log = lab.node(1).log();
     assert!(log.contains("Packet rejected from 10.88.0.4"), "{log}");
 }
+
+#[test]
+fn a_reload_by_signal_removes_resource_limits_and_run_time_votes() {
+    let Some(lab) = Lab::new(1) else { return };
+    let plain = Config::default().section("quorum {\nprovider: corosync_votequorum\n}");
+    let limits = "resources {\nwatchdog_timeout: 30\nsystem {\nload_15min {\nmax: 9999\npoll_period: 500\n}\n}\n}";
+    lab.configure(plain.clone().section(limits));
+    lab.form(&[Engine::Evensong]);
+    let shown =
+        || tool(&lab, 1, "corosync-cmapctl resources.").stdout + &tool(&lab, 1, "corosync-quorumtool -s").stdout;
+    let defaults = [
+        "watchdog_timeout (u32) = 6",
+        "load_15min.state (str) = stopped",
+        "load_15min.poll_period (u64) = 3000",
+        "Total votes:      1",
+    ];
+    tool(&lab, 1, "corosync-quorumtool -v 5").expect_success();
+    lab.wait_until("no setting has its default", || !defaults.iter().any(|line| shown().contains(line)));
+    lab.configure(plain);
+    lab.node(1).signal(Signal::SIGHUP);
+    lab.wait_until("all settings have their defaults", || defaults.iter().all(|line| shown().contains(line)));
+}
+
+#[test]
+fn a_reload_cannot_change_the_id_of_a_single_node() {
+    let Some(lab) = Lab::new(1) else { return };
+    let write = |id| {
+        lab.node(1).write("/etc/corosync/corosync.conf", format!("evensong {{\nsingle_node: yes\nnodeid: {id}\n}}\n"))
+    };
+    write(4);
+    lab.node(1).start(Engine::Evensong);
+    let before = keys(&lab, 1);
+    write(5);
+    let done = reload(&lab);
+    assert!(done.code() == Some(7) && done.stderr.contains("nodeid from 4 to 5"), "{done:?}");
+    assert_eq!(keys(&lab, 1), before);
+}

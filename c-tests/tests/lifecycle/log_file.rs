@@ -131,3 +131,21 @@ fn the_file_has_each_reason_for_a_refused_start_once() {
         }
     }
 }
+
+#[test]
+fn with_fileline_every_line_has_a_source_location() {
+    let Some(lab) = Lab::new(2) else { return };
+    let config = Config::default().knet().debug();
+    lab.configure(config.clone());
+    let text = config.text(2).replace("to_logfile: no", "to_logfile: no\nfileline: on\nfunction_name: on");
+    lab.node(1).write("/etc/corosync/corosync.conf", text);
+    lab.form(&[Engine::Evensong; 2]);
+    lab.node(1).wait_for_log("core/src/");
+    let log = lab.node(1).log();
+    for line in log.lines().filter(|line| line.contains("] ")) {
+        let location = line.split("] ").nth(1).and_then(|rest| rest.split(' ').next()).unwrap_or_default();
+        let (file, number) = (location.split(':').next(), location.rsplit(':').next());
+        let is_file = file.is_some_and(|file| file.ends_with(".rs") && stage::root().join(file).is_file());
+        assert!(is_file && number.is_some_and(|number| number.parse::<u32>().is_ok_and(|it| it > 0)), "{line}");
+    }
+}

@@ -137,9 +137,9 @@ impl Source {
     /// Waits for the check of the configuration file that a single node starts on request. A slow name server must not
     /// hold up the status, so the wait is limited.
     fn await_check(&self) {
-        const WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(1);
-        const POLL: std::time::Duration = std::time::Duration::from_micros(200);
-        let began = std::time::Instant::now();
+        const WAIT_MAX: Duration = Duration::from_secs(1);
+        const POLL: Duration = Duration::from_micros(200);
+        let began = Instant::now();
         while self.statistics.number(HEALTH_CHECKING) == Ok(Some(1)) && began.elapsed() < WAIT_MAX {
             std::thread::sleep(POLL);
         }

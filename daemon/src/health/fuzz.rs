@@ -50,8 +50,15 @@ fn summary_of(bytes: &[u8]) -> Summary {
         detail: char::from(link).to_string(),
         advice: char::from(peers).to_string(),
         figure: u64::MAX >> (figure % 64),
+        edit: (figure >= 128).then(|| super::summary::Edit {
+            addresses: [(link % 4, u32::from(peers % 2))].into(),
+            dropped: Some(peers.into()),
+            doubt: (figure >= 224).then(|| char::from(kind).to_string()),
+        }),
     };
-    Summary { ring: RING, findings: bytes.as_chunks().0.iter().map(finding).collect(), ..Summary::default() }.bounded()
+    let addresses = [(0, bytes.len() as u32 % 2)].into();
+    Summary { ring: RING, addresses, findings: bytes.as_chunks().0.iter().map(finding).collect(), ..Summary::default() }
+        .bounded()
 }
 
 #[cfg(test)]

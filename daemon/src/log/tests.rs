@@ -25,7 +25,7 @@ fn start(config: &LogConfig) -> Result<Logger, StartError> {
 }
 
 fn put(logger: &Logger, level: Level, text: &str) {
-    logger.queue.put(record(level, Subsystem::Cpg, text.to_owned(), ("m", "f", 1)));
+    logger.queue.put(record(level, Subsystem::Cpg, text.to_owned(), Location::caller()));
 }
 
 #[test]
