@@ -149,6 +149,7 @@ impl Relay {
             self.estimated_rotations += 1;
             if self.estimated_rotations >= ESTIMATED_ROTATIONS {
                 self.wish = Some(false);
+                return;
             }
         }
         if hold.0 > 0 {
