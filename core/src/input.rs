@@ -95,6 +95,8 @@ pub enum Input {
         /// The result for the client, which is an error if a log file could not be opened.
         status: Status,
     },
+    /// The daemon accepts no further messages, and sends the queued ones before it stops.
+    Drain,
     /// The node is about to stop, and services may send their last messages while the ring still exists. `Stop` follows
     /// when `Node::is_leave_delivered` is true, or after a timeout.
     Leave,

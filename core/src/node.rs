@@ -158,6 +158,7 @@ impl Node {
             Input::LogsReopened { ticket, status } => {
                 control.call_each(shared, |service, context| service.logs_reopened(ticket, status, context));
             }
+            Input::Drain => self.flow.drain(),
             Input::Leave => control.call_each(shared, |service, context| service.leave(context)),
         }
         self.drain_ring();

@@ -15,7 +15,7 @@ use nix::sys::stat::Mode;
 
 use crate::client::{group, Api, CS_ERR_LIBRARY};
 use crate::queued::{pair, pair_with, program, with_corosyncs_library, Queued, BACKLOG, SIZE};
-use crate::{defaults, limits, logs, ring, TIMEOUT};
+use crate::{defaults, limits, logs, ring, NEVER, TIMEOUT};
 
 fn with_quorum() -> Config {
     defaults().section("quorum {\n  provider: corosync_votequorum\n}")
@@ -126,8 +126,8 @@ fn a_long_stop_asks_the_service_manager_for_time_and_sends_everything() {
         node.signal(Signal::SIGTERM);
         let message = next();
         let time = message.trim().strip_prefix("EXTEND_TIMEOUT_USEC=").and_then(|time| time.parse::<u64>().ok());
-        // A reader may block the messages for 35 s.
-        assert!(time.is_some_and(|time| time > 35_000_000), "{message}");
+        // A stall may last for the token and consensus timeouts.
+        assert!(time.is_some_and(|time| time > 11_000_000), "{message}");
     }
     assert_eq!(ends(&lab, &sender), (true, 0), "{}", logs(&lab));
     assert_eq!(reader.sees("left"), format!("joined 0\nleft {BACKLOG} 3\n"));
@@ -144,6 +144,19 @@ fn a_stop_sends_the_messages_of_a_client_that_its_own_backlog_blocks() {
     let sent = sender.is_refused().sent;
     assert!(reader.state().received < sent, "some messages must still be queued");
     assert!(lab.node(1).stop().0.success());
+    reader.receives(sent);
+}
+
+#[test]
+fn a_stop_does_not_wait_for_a_reader_that_blocks_the_messages() {
+    let Some(lab) = ring(&[Evensong; 2], with_quorum().section(&limits(2, 64, NEVER))) else { return };
+    let [mut sender, mut reader] = group(&lab, Api::Cpg, "held", [1, 2]);
+    reader.run("stall");
+    sender.flood(12_000, 5000);
+    lab.node(1).wait_for_log("Backpressure");
+    let sent = sender.is_refused().sent;
+    assert!(lab.node(1).stop().0.success());
+    reader.run("read 0");
     reader.receives(sent);
 }
 

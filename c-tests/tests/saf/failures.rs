@@ -53,6 +53,20 @@ fn a_clean_stop_delivers_the_published_events() {
     subscriber.run("receive 2000");
 }
 
+/// The writes would take several minutes.
+#[test]
+fn a_clean_stop_does_not_wait_for_a_client_that_keeps_writing() {
+    let Some(lab) = stable_cluster() else { return };
+    let mut subscriber = Client::on(&lab, 2, "evt", "subscribe, retain 0");
+    let mut publisher = Client::on(&lab, 1, "evt", "open");
+    let mut writer = Client::on(&lab, 1, "ckpt", "open");
+    lab.uplink(1).shape(20, DEEP_QUEUE);
+    writer.repeat("write 100000", 3000);
+    publisher.run("burst 100");
+    assert!(lab.node(1).stop().0.success());
+    subscriber.run("receive 100");
+}
+
 #[test]
 fn the_quorate_side_wins_a_merge() {
     let Some(lab) = cluster(Config::default(), [Engine::Evensong; 3]) else { return };

@@ -95,6 +95,8 @@ pub(crate) struct Flow {
     clients: Clients<Client>,
     scheduler: Scheduler,
     wants_pass: bool,
+    /// Whether the node is stopping, and only sends the messages that it has accepted.
+    is_draining: bool,
     /// The allowance that clients share if they connect during a hold.
     shared: Allowance,
     /// Until when some client counts as a heavy sender by its `Weight`, which is independent of its allowance.
@@ -123,6 +125,7 @@ impl Flow {
             clients: Clients::default(),
             scheduler: Scheduler::default(),
             wants_pass: false,
+            is_draining: false,
             shared: Allowance::new(&config.readers),
             heavy_until: Instant(0),
             local: BTreeMap::new(),
@@ -231,7 +234,7 @@ impl Flow {
         if !node.ring.takes_messages() {
             return self.obstructed(id, request, Wait::Sync, behind(), node);
         }
-        if starts_message(request) {
+        if starts_message(request) && !self.is_draining {
             if client.reader.must_read(&self.limits) {
                 self.on_blocked(id, None, node);
                 return self.obstructed(id, request, Wait::Blocked, behind(), node);
@@ -313,6 +316,12 @@ impl Flow {
             self.holds.overdraw(&blocker, cost);
         }
         decision
+    }
+
+    /// Lets all further messages pass slow readers, which could otherwise hold up a stop without limit. The clients'
+    /// queues bound their amount.
+    pub fn drain(&mut self) {
+        self.is_draining = true;
     }
 
     /// Ends a pass over all `active` clients.
@@ -497,6 +506,11 @@ impl Flow {
     /// Forgets a client and withdraws its holds.
     pub fn remove(&mut self, client: ClientId, node: &mut Environment<'_>) {
         self.clients.remove(client);
+        self.release_senders(client, node);
+    }
+
+    /// Ends all waits for this reader.
+    fn release_senders(&mut self, client: ClientId, node: &mut Environment<'_>) {
         self.set_holds(client, Vec::new());
         if self.throttling_reader.take_if(|other| *other == client).is_some() {
             node.ring.throttle_token(false, node.now);
@@ -504,8 +518,12 @@ impl Flow {
         self.explain(node);
     }
 
+    /// The client stays known as a sender, because its queued messages are still sent in their turn.
     fn disconnect(&mut self, client: ClientId, reason: String, node: &mut Environment<'_>) {
-        self.remove(client, node);
+        if let Some(known) = self.clients.get_mut(client) {
+            known.reader = Reader::default();
+        }
+        self.release_senders(client, node);
         node.outputs.push_back(Output::Disconnect { client, reason });
     }
 

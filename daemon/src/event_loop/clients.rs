@@ -209,7 +209,7 @@ impl<S: Environment> EventLoop<S> {
         if let Some(client) = self.ipc.clients.get(id) {
             // Otherwise epoll would keep reporting the hang-up.
             log::ok_or_report(Operation::Poll, self.epoll.delete(client.connection.fd()));
-            client.gone = true;
+            client.on_hangup();
         }
         self.ipc.poll_reader(id);
         let bytes = self.ipc.limits().ring_buffer_size;

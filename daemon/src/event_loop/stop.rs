@@ -2,7 +2,7 @@
 //! libraries have already reported them as sent. The services then announce that this node leaves, and finally the ring
 //! does. The loop runs as usual meanwhile, so the node keeps its quorum and feeds the watchdog.
 //!
-//! No timer ends the drain. A stall or a slow reader ends by the protocol's own timeouts, so the daemon asks the service
+//! No timer ends the drain. It passes slow readers, and a stall ends by the protocol's own timeouts, so the daemon asks the service
 //! manager for that much time whenever the drain has advanced. A drain that is stuck for longer is left to be killed.
 
 use std::collections::BTreeMap;
@@ -95,6 +95,7 @@ impl<S: Environment> EventLoop<S> {
     /// Runs the loop until the members have all accepted messages, or another node kills this one.
     fn drain(&mut self, ordinary_end: Instant) -> io::Result<()> {
         self.ipc.stop_accepting();
+        self.input(Input::Drain);
         let mut extension = Extension::default();
         let mut is_logged = false;
         while self.has_unsent_messages() && !self.is_killed() {
@@ -108,7 +109,6 @@ impl<S: Environment> EventLoop<S> {
                 let text = "The stop is still sending accepted messages. Killing the daemon now would lose them";
                 self.env.log(LogLevel::Warning, "IPC", text);
             }
-            self.ipc.close_self_blocked_clients();
             self.step()?;
         }
         Ok(())
@@ -137,14 +137,13 @@ impl<S: Environment> EventLoop<S> {
 }
 
 /// The longest time for which the protocol's timeouts can hold up a drain. A stall lasts until its limit, and the
-/// membership change that follows may wait for a member once more, and then for a quorum device. A reader can block the
-/// messages until its own timeout.
+/// membership change that follows may wait for a member once more, and then for a quorum device.
 fn longest_hold_up(config: &NodeConfig) -> Duration {
     let totem = &config.totem;
     let classic = totem.token + totem.consensus;
     let stall = totem.failure.map_or(classic, |failure| failure.stall_limit.max(classic));
     let device = config.quorum.device.as_ref().map_or(Span::ZERO, device_sync_timeout);
-    Duration::from_nanos((stall * 2 + device + config.readers.timeout).0)
+    Duration::from_nanos((stall * 2 + device).0)
 }
 
 /// Decides how much time to ask of the service manager. The request is repeated, because systemd restarts its timer when

@@ -110,6 +110,13 @@ impl Client {
         self.gone || self.connection.leave() != Leave::None || poll(&mut socket, PollTimeout::ZERO) == Ok(1)
     }
 
+    /// Called when it has hung up. It reads no more events, so their memory is freed.
+    pub fn on_hangup(&mut self) {
+        self.gone = true;
+        self.backlog.clear();
+        *self.reassembly = Reassembly::default();
+    }
+
     /// Called when it is disconnected because of `fault`. If it was only slow and has queued messages, this hangs up on
     /// it and returns true. The caller must then serve it like a client that has exited.
     pub fn keep_for_messages(&mut self, fault: &Fault) -> bool {

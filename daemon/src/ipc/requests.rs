@@ -17,7 +17,8 @@
 use evensong_core::node::Node;
 use evensong_core::submit::{Admission, Burst, Decision, Recipients, Submission, Wait};
 use evensong_proto::ids::ClientId;
-use evensong_proto::{Reply, Request, Status};
+use evensong_proto::request::is_synchronous;
+use evensong_proto::{Reply, Request, Service, Status};
 use evensong_shm::Body;
 
 use super::burst::{stride, Submitted};
@@ -334,8 +335,11 @@ impl<R: Router> Batch<'_, R> {
 /// Whether a daemon that is stopping refuses this request of `client`.
 #[inline]
 fn is_refused_during_stop(request: &Request, client: &Client) -> bool {
-    if let Request::CpgJoin { .. } = request {
-        return true;
+    match request {
+        Request::CpgJoin { .. } => return true,
+        // Steady calls would keep the send queue from ever running empty.
+        Request::Control(call) if client.service == Service::Saf => return is_synchronous(call.kind()),
+        _ => {}
     }
     // A message can be refused only if its sender waits for a reply. In the other dialects, the library has already
     // accepted the message.

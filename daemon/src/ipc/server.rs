@@ -131,19 +131,6 @@ impl Server {
         self.drain_progress
     }
 
-    /// Disconnects the clients whose messages wait until they read their own backlog. No timeout ends that wait, and a
-    /// stop would disconnect them anyway. Their messages are then sent.
-    pub fn close_self_blocked_clients(&mut self) {
-        for id in self.clients.ids() {
-            self.clients.with(id, |client| {
-                if client.must_read && client.connection.has_accepted_requests() {
-                    return Err(Fault::slow("the daemon is stopping, and its unread events block its own messages"));
-                }
-                Ok(())
-            });
-        }
-    }
-
     /// The process id of each client that has such messages, and their number.
     pub fn queued_messages(&mut self) -> impl Iterator<Item = (u32, u64)> + '_ {
         let counts = self.clients.iter_mut().map(|client| (client.pid, client.connection.queued_messages()));

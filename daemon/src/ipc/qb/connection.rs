@@ -140,6 +140,7 @@ impl Connection for QbConnection {
     }
 
     fn hang_up(&mut self) {
+        self.requests.on_hang_up();
         // This fails only if the client has closed the socket already.
         let _ = self.notifier.socket.stream.shutdown(std::net::Shutdown::Both);
     }

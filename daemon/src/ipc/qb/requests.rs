@@ -44,13 +44,30 @@ pub struct RequestQueue {
     calls: VecDeque<Response>,
     /// Whether a response has been written but not yet published.
     answered: bool,
+    /// Whether the daemon has hung up. A zero-copy send has then failed, and its buffer may hold other data.
+    is_hung_up: bool,
     arguments: Vec<u8>,
 }
 
 impl RequestQueue {
     pub fn new(ring: Consumer, responses: Producer, codec: Codec, uid: u32) -> RequestQueue {
         let (buffers, calls, arguments) = Default::default();
-        RequestQueue { ring, codec, responses, uid, buffers, current: None, calls, answered: false, arguments }
+        RequestQueue {
+            ring,
+            codec,
+            responses,
+            uid,
+            buffers,
+            current: None,
+            calls,
+            answered: false,
+            is_hung_up: false,
+            arguments,
+        }
+    }
+
+    pub fn on_hang_up(&mut self) {
+        self.is_hung_up = true;
     }
 
     /// Decodes the oldest request. Returns `None` if there is no request, or if this function has answered it. It
@@ -74,6 +91,7 @@ impl RequestQueue {
             Action::Refuse(status) => status,
             Action::MapBuffer { path, size } => self.buffers.add(path, self.uid, size, cpg::BUFFER_KEY)?,
             Action::UnmapBuffer { key } => self.buffers.remove(key),
+            Action::SendBuffer { .. } if self.is_hung_up => Status::Library,
             Action::SendBuffer { .. } if waiting.is_some_and(|at| at.elapsed() >= ZERO_COPY_WAIT) => Status::TryAgain,
             Action::SendBuffer { key } => match self.zero_copy(key)? {
                 Ok(incoming) => {
