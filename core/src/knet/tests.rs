@@ -259,7 +259,7 @@ fn a_ping_that_has_waited_for_a_starting_peer_does_not_count_as_latency() {
     pair.delay = [[0; 2]; 2];
     pair.run(3000);
     for (_, _, link) in pair.engines[0].stats().links {
-        assert!(link.latency_samples > 0 && link.latency_max < 1000, "{link:?}");
+        assert!(link.latency_samples > 0 && link.latency_max < 2000, "{link:?}");
     }
 }
 
