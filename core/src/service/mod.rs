@@ -15,7 +15,7 @@ pub mod optional;
 pub mod pload;
 pub mod quorum;
 pub mod registry;
-mod resources;
+pub mod resources;
 pub mod saf;
 pub mod salt;
 pub mod summary;

@@ -32,6 +32,18 @@ const TIMEOUT_MAX: u32 = 120;
 const PERIOD_MIN: u64 = 500;
 const PERIOD_MAX: u64 = 120_000;
 
+/// The keys that a file may set, with the values that they have otherwise. The other keys below `resources` hold the
+/// state of the monitors and of libsam's clients.
+pub const SETTINGS: [(&str, Option<Value>); 7] = [
+    (TIMEOUT, Some(Value::U32(TIMEOUT_DEFAULT))),
+    ("resources.system.memory_used.max", None),
+    ("resources.system.memory_used.poll_period", Some(Value::U64(monitor::PERIOD_MS))),
+    ("resources.system.memory_used.recovery", None),
+    ("resources.system.load_15min.max", None),
+    ("resources.system.load_15min.poll_period", Some(Value::U64(monitor::PERIOD_MS))),
+    ("resources.system.load_15min.recovery", None),
+];
+
 /// The service. It has no clients of its own.
 #[derive(Debug, Default)]
 pub struct Resources {
@@ -41,8 +53,8 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// Reads the watchdog timeout from the map. A missing value is overwritten with the default, and an invalid one
-    /// with the last valid one.
+    /// Reads the watchdog timeout from the map. A missing or invalid value is overwritten with the last valid one,
+    /// which at startup is the default.
     fn read_timeout(&mut self, context: &mut Context<'_>) {
         let set = context.maps.config.get(TIMEOUT).and_then(Value::as_u64);
         let valid_timeout =
@@ -55,9 +67,6 @@ impl Resources {
             let text =
                 format!("{TIMEOUT} is {set} s, must be {TIMEOUT_MIN} to {TIMEOUT_MAX} s; keeping {} s", self.timeout);
             context.log(LogLevel::Warning, "WD", text);
-        }
-        if context.maps.config.get(TIMEOUT).is_none() {
-            self.timeout = TIMEOUT_DEFAULT;
         }
         put(context, TIMEOUT, Value::U32(self.timeout));
     }

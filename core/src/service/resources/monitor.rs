@@ -10,7 +10,7 @@ use crate::service::context::Context;
 use crate::time::{Instant, Span};
 
 /// The default `poll_period`.
-const PERIOD_MS: u64 = 3000;
+pub const PERIOD_MS: u64 = 3000;
 
 /// Values of `state`.
 pub const STOPPED: &str = "stopped";
@@ -51,8 +51,6 @@ impl Monitor {
     pub fn on_change(&mut self, change: &Change, context: &mut Context<'_>) {
         for (resource, reading) in self.0.iter_mut().zip(Reading::ALL) {
             match change.key.strip_prefix(reading.prefix()) {
-                // A reload deletes the key if the file does not set it.
-                Some("poll_period") if change.new.is_none() => put(context, &change.key, Value::U64(PERIOD_MS)),
                 Some("max" | "poll_period") => resource.configure(reading, context),
                 // The daemon writes this key after the measured value.
                 Some("last_updated") => resource.check_limit(reading, context),

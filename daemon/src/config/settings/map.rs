@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use evensong_core::input::MapEdit;
 use evensong_core::map::{is_name, Map};
+use evensong_core::service::resources;
 use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 
@@ -67,25 +68,32 @@ pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys 
 /// A reload deletes a key with one of these prefixes if the new file does not set that key.
 const DELETED_ON_RELOAD: [&str; 7] =
     ["logging.", "totem.", "nodelist.", "quorum.", "uidgid.config.", "nozzle.", "evensong."];
-/// The same for single keys. The other keys below `resources` hold the state of the monitors and of libsam's clients.
-const RESOURCE_SETTINGS: [&str; 7] = [
-    "resources.watchdog_timeout",
-    "resources.system.memory_used.max",
-    "resources.system.memory_used.poll_period",
-    "resources.system.memory_used.recovery",
-    "resources.system.load_15min.max",
-    "resources.system.load_15min.poll_period",
-    "resources.system.load_15min.recovery",
-];
 
 /// The edits that bring `map` in line with the `keys` of a reloaded file, by corosync's rules.
 pub fn edits(map: &Map, keys: &Keys) -> Vec<MapEdit> {
     let ports = map.iter(PORT_KEY.0).filter(|(key, _)| key.ends_with(PORT_KEY.1));
-    let owned = DELETED_ON_RELOAD.iter().chain(&RESOURCE_SETTINGS).flat_map(|prefix| map.iter(prefix)).chain(ports);
+    let owned = DELETED_ON_RELOAD.iter().flat_map(|prefix| map.iter(prefix)).chain(ports);
     let gone = owned.filter(|(key, _)| !keys.contains_key(*key));
     let gone = gone.map(|(key, _)| MapEdit::Delete { key: key.to_owned() });
     let new = keys.iter().filter(|(key, value)| map.get(key) != Some(value));
-    gone.chain(new.map(|(key, value)| MapEdit::Set { key: key.clone(), value: value.clone() })).collect()
+    let new = new.map(|(key, value)| MapEdit::Set { key: key.clone(), value: value.clone() });
+    gone.chain(resource_resets(map, keys)).chain(new).collect()
+}
+
+/// The edits that return those settings of `resources` to their defaults which the file no longer has.
+fn resource_resets(map: &Map, keys: &Keys) -> Vec<MapEdit> {
+    let mut edits = Vec::new();
+    for (key, default) in resources::SETTINGS {
+        let is_changed = map.get(key).is_some_and(|value| Some(value) != default.as_ref());
+        if is_changed && !keys.contains_key(key) {
+            let key = key.to_owned();
+            edits.push(match default {
+                Some(value) => MapEdit::Set { key, value },
+                None => MapEdit::Delete { key },
+            });
+        }
+    }
+    edits
 }
 
 struct Writer<'a> {
