@@ -13,7 +13,7 @@ use c_tests::stage;
 use nix::sys::signal::Signal;
 use nix::sys::stat::Mode;
 
-use crate::client::{group, Api, CS_ERR_LIBRARY};
+use crate::client::{group, Api, Client, CS_ERR_LIBRARY};
 use crate::queued::{pair, pair_with, program, with_corosyncs_library, Queued, BACKLOG, SIZE};
 use crate::{defaults, limits, logs, ring, NEVER, TIMEOUT};
 
@@ -36,6 +36,13 @@ fn ends(lab: &Lab, sender: &Queued) -> (bool, u64) {
     let pids = own.lines().find(|line| line.starts_with("NSpid:")).expect("Linux lists the pids");
     assert_eq!(rest.split_whitespace().next(), pids.split_whitespace().last(), "{log}");
     (status.success(), count.parse().expect("a number"))
+}
+
+/// Waits for the `sent` messages. The send that the stop has failed with `CS_ERR_LIBRARY` may arrive too.
+#[track_caller]
+fn receives_accepted(reader: &mut Client, sent: u64) {
+    let state = reader.until("all accepted messages arrive", |state| state.received >= sent);
+    assert!(state.received <= sent + 1, "{state:?} after {sent}");
 }
 
 /// corosync loses such a burst in some runs, so the test does not run on it.
@@ -144,7 +151,7 @@ fn a_stop_sends_the_messages_of_a_client_that_its_own_backlog_blocks() {
     let sent = sender.is_refused().sent;
     assert!(reader.state().received < sent, "some messages must still be queued");
     assert!(lab.node(1).stop().0.success());
-    reader.receives(sent);
+    receives_accepted(&mut reader, sent);
 }
 
 #[test]
@@ -157,7 +164,7 @@ fn a_stop_does_not_wait_for_a_reader_that_blocks_the_messages() {
     let sent = sender.is_refused().sent;
     assert!(lab.node(1).stop().0.success());
     reader.run("read 0");
-    reader.receives(sent);
+    receives_accepted(&mut reader, sent);
 }
 
 /// At 3 Mbit/s, the backlog would take 21 s.
@@ -198,7 +205,7 @@ fn timed_a_stop_during_a_flood_on_slow_links_sends_everything_within_nine_second
         let (status, took) = lab.node(1).stop();
         println!("The stop took {took:?}");
         assert!(status.success() && took <= STOP_MAX, "{status} after {took:?}");
-        reader.receives(sender.state().sent);
+        receives_accepted(reader, sender.state().sent);
     });
 }
 
@@ -225,7 +232,7 @@ fn timed_a_stop_ends_within_nine_seconds_even_if_the_ring_and_the_log_hang() {
         while fifo.write(b"\n").is_ok() {}
         let (status, took) = node.stop();
         assert!(status.success(), "{status}");
-        // The lower bound shows that the wait for the log has taken place.
-        assert!((Duration::from_millis(8500)..=STOP_MAX).contains(&took), "{took:?}");
+        // The lower bound shows that both waits, of 2 s each, have taken place.
+        assert!((Duration::from_secs(4)..=STOP_MAX).contains(&took), "{took:?}");
     });
 }
