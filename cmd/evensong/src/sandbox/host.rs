@@ -76,7 +76,7 @@ mod tests {
         for path in ["@cpg@@@@", "@libais.socket", "/tmp/cmap", "/run/evensong/ipc.sock"] {
             assert!(lists(path), "{path}");
         }
-        for path in ["", "@cpg-other", "/tmp/evensong-sandbox/1/ipc.sock", "/home/cpg"] {
+        for path in ["", "@cpg-other", "/tmp/evensong-sandbox/1/ipc.sock", "/opt/cpg"] {
             assert!(!lists(path), "{path}");
         }
     }
