@@ -44,11 +44,6 @@ impl Client {
         client
     }
 
-    /// Lets the client run a step this many times, without waiting for that.
-    pub fn repeat(&mut self, step: &str, count: usize) {
-        (0..count).for_each(|_| self.0.say(step));
-    }
-
     /// Runs steps that are separated by a comma and a space.
     pub fn run(&mut self, steps: &str) {
         steps.split(", ").for_each(|step| self.during(step, || ()));

@@ -61,7 +61,8 @@ fn a_clean_stop_does_not_wait_for_a_client_that_keeps_writing() {
     let mut publisher = Client::on(&lab, 1, "evt", "open");
     let mut writer = Client::on(&lab, 1, "ckpt", "open");
     lab.uplink(1).shape(20, DEEP_QUEUE);
-    writer.repeat("write 100000", 3000);
+    // This waits only for the first write.
+    writer.run(&["write 100000"; 3000].join("\n"));
     publisher.run("burst 100");
     assert!(lab.node(1).stop().0.success());
     subscriber.run("receive 100");
