@@ -232,7 +232,7 @@ fn timed_a_stop_ends_within_nine_seconds_even_if_the_ring_and_the_log_hang() {
         while fifo.write(b"\n").is_ok() {}
         let (status, took) = node.stop();
         assert!(status.success(), "{status}");
-        // The lower bound shows that both waits, of 2 s each, have taken place.
-        assert!((Duration::from_secs(4)..=STOP_MAX).contains(&took), "{took:?}");
+        // The lower bound shows that the log has hung. The leave message need not wait if this node has the token.
+        assert!((Duration::from_secs(2)..=STOP_MAX).contains(&took), "{took:?}");
     });
 }
