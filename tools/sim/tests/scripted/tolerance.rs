@@ -12,11 +12,15 @@ const RUNS: u32 = 5;
 /// Disturbs node 2, cuts it off until it is removed, and lets it return. Each node sends a message every 6 s. Returns in
 /// how many runs the node stays until the cut, and in how many it returns.
 fn outcomes(cluster: &str, token: u64, disturbance: &str) -> [u32; 2] {
+    outcomes_of(RUNS, cluster, token, disturbance)
+}
+
+fn outcomes_of(runs: u32, cluster: &str, token: u64, disturbance: &str) -> [u32; 2] {
     let (cut, repair) = if token > 3 { (200, 335) } else { (60, 76) };
     let steps = format!("at 0: {disturbance}\nat {cut}: cut 2 - * for {}\nend at {}", repair - cut, repair + cut);
     let scenario = parse(&format!("{cluster}\ntoken {token}\n{steps}")).expect("it is valid");
     let mut counts = [0; 2];
-    for run in 0..RUNS {
+    for run in 0..runs {
         let history = Player { is_idle: true, trickle: 24, ..Player::default() }.play(&scenario, Engine::Evensong, run);
         assert_eq!(history.broken, None);
         let (record, all) = (&history.records[0], scenario.cluster.all());
@@ -108,7 +112,10 @@ fn two_nodes_stay_together_with_six_packets_per_second() {
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn three_nodes_mostly_stay_together_with_sixteen_kilobits_per_second() {
-    assert!(3 * outcomes(THREE, 3, "limit 2 to 16 kbit/s")[0] >= 2 * RUNS);
+    const MANY: u32 = 150;
+    let [stays, _] = outcomes_of(MANY, THREE, 3, "limit 2 to 16 kbit/s");
+    println!("{stays} of {MANY}");
+    assert!(3 * stays >= 2 * MANY, "{stays} of {MANY}");
 }
 
 /// A ring can end here before all its members have synchronized. The next ring then recovers the missing messages, and a
