@@ -18,6 +18,7 @@
 //!
 //! On a long path, a first transfer would be over before a trial could begin. So its sender *estimates* the direct rate
 //! from one rotation, and begins a trial with the first visit that gains by that estimate. No wait follows if it fails.
+//! If the transfer lasts, a direct sample must soon confirm the gain.
 //!
 //! The choice is a flag in the token. It is the same for all members, because they share one window. All members
 //! measure, so that each knows the direct rate if it becomes a heavy sender later.
@@ -55,6 +56,8 @@ enum Estimate {
     #[default]
     Wanted,
     Usable,
+    /// Relaying has gained against it and has ended so that a direct sample can confirm the gain.
+    Unconfirmed,
     /// A direct sample has replaced it, or its trial is over. There is no second estimate.
     Spent,
 }
@@ -80,7 +83,9 @@ pub struct Relay {
     estimate: Estimate,
     /// The rotations that this ring has relayed on the estimate.
     estimated_rotations: u32,
-    /// Whether visits overlapped during that sample.
+    /// The rate of the last relayed sample.
+    relayed_rate: u64,
+    /// Whether visits overlapped during the last direct sample.
     direct_overlapped: bool,
     /// The times of the last rotation with a large visit of any node, and of the last change of the flag.
     loaded_at: Instant,
@@ -98,7 +103,8 @@ impl Relay {
     /// What the next ring inherits.
     pub fn for_next_ring(&self) -> Relay {
         let suspended = self.suspended.or(self.gain());
-        Relay { suspended, direct_rate: self.direct_rate, estimate: self.estimate, ..Relay::default() }
+        let Relay { direct_rate, relayed_rate, estimate, .. } = *self;
+        Relay { suspended, direct_rate, relayed_rate, estimate, ..Relay::default() }
     }
 
     /// Whether the ring relays, and this node has only an estimate to compare that with.
@@ -140,6 +146,12 @@ impl Relay {
             if self.is_idle(took, now) {
                 self.sample = Sample::default();
                 self.wish = Some(false);
+                // The load has ended before the confirmation, so the next one is relayed on the estimate again.
+                if self.estimate == Estimate::Unconfirmed {
+                    self.estimate = Estimate::Usable;
+                    self.estimated_rotations = 0;
+                    self.suspended = Some(0);
+                }
             }
             return;
         }
@@ -193,17 +205,22 @@ impl Relay {
     /// Records a complete sample, and returns whether the ring should relay.
     fn evaluate(&mut self, sample: Sample, now: Instant) -> bool {
         if self.on {
-            // A gain of more than 25 % suffices: three nodes can gain a factor of two at most, and busy CPUs take a
-            // part of that.
-            self.has_gained |= 4 * sample.rate > 5 * self.direct_rate;
+            self.relayed_rate = sample.rate;
+            self.has_gained |= self.is_clearly_faster();
             self.has_gained && sample.rate >= self.direct_rate
         } else {
             self.direct_rate = sample.rate;
+            let is_confirmed = self.estimate == Estimate::Unconfirmed && self.is_clearly_faster();
             self.estimate = Estimate::Spent;
-            self.suspended = None;
+            self.suspended = is_confirmed.then_some(0);
             // Loss prevents a trial, unless relaying has just worked well. Direct sending may itself cause the loss.
             (self.has_lasted || !sample.lossy) && now.since(self.changed_at) >= self.backoff
         }
+    }
+
+    /// A gain of more than 25 % suffices: three nodes can gain a factor of two at most, and busy CPUs take a part of that.
+    fn is_clearly_faster(&self) -> bool {
+        4 * self.relayed_rate > 5 * self.direct_rate
     }
 
     fn is_idle(&self, rotation: Span, now: Instant) -> bool {
@@ -244,7 +261,8 @@ impl Relay {
         let is_loaded = now.since(self.loaded_at) < IDLE / 2 && !self.ends_lull;
         let has_failed = is_loaded && !self.has_lasted && !self.is_on_estimate();
         if is_loaded && self.is_on_estimate() {
-            self.estimate = Estimate::Spent;
+            let has_run_out = self.has_gained && self.estimated_rotations >= ESTIMATED_ROTATIONS;
+            self.estimate = if has_run_out { Estimate::Unconfirmed } else { Estimate::Spent };
         }
         self.backoff = if has_failed { (earlier_backoff * 4).clamp(BACKOFF_MIN, BACKOFF_MAX) } else { Span::ZERO };
         self.suspended = if is_loaded { None } else { self.gain() };
@@ -344,6 +362,18 @@ mod tests {
         flood(&mut relay, 0, 10, [10, 30], 0);
         assert!(relay.resume(40, DELAY_TARGET, Instant(0)));
         assert_eq!(flood(&mut relay, 10, 1000, [60, 30], 0), [160, 200, 240]);
+    }
+
+    #[test]
+    fn a_load_that_ends_around_the_confirmation_of_an_estimate_is_relayed_when_it_returns() {
+        for ms in (100..300).step_by(10) {
+            let mut relay = Relay::default();
+            flood(&mut relay, 0, 10, [20, 40], 0);
+            assert!(relay.resume(40, DELAY_TARGET, Instant(0)));
+            flood(&mut relay, 10, ms, [20, 40], 0);
+            flood(&mut relay, 10 + ms, 2000, [0, 0], 0);
+            assert!(relay.resume(40, Span(0), Instant(3_000_000_000)), "after {ms} ms");
+        }
     }
 
     #[test]
