@@ -14,7 +14,7 @@ use evensong_contract::Severity;
 use evensong_sim::campaign::Campaign;
 use evensong_sim::contract::suite::Contract;
 use evensong_sim::growth::Growth;
-use evensong_sim::knet::{over_knet, overloaded_by_corosync, KnetOptions};
+use evensong_sim::knet::{blame, over_knet, Blame, KnetOptions};
 use evensong_sim::measure::Measurement;
 use evensong_sim::options::{Corosync, Options, Profile};
 use evensong_sim::reached::Reached;
@@ -284,10 +284,15 @@ fn run_seed(args: &Args, seed: u64) -> Done {
         options.rule_off = Some(rule_named(name));
     }
     let lines = args.trace.unwrap_or(0);
-    let report = run::run(options.clone(), lines);
+    let mut report = run::run(options.clone(), lines);
+    let cause = blame(&options, &report.outcome);
+    if let Blame::Both(silent) = &cause {
+        options = Options::clone(silent);
+        report = run::run(options.clone(), lines);
+    }
     let mut code = report.outcome.code();
     let failure = match &report.outcome {
-        outcome if overloaded_by_corosync(&options, outcome) => {
+        _ if matches!(cause, Blame::Corosync) => {
             code = 0;
             let what =
                 "the emulated corosync nodes overload the network, and fail in the same way without evensong nodes";

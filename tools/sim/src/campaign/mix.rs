@@ -8,7 +8,7 @@ use evensong_contract::{Engine, Repeats, Scenario, Search};
 
 use super::failure::Failure;
 use crate::contract::suite;
-use crate::knet::{over_knet, overloaded_by_corosync, KnetOptions};
+use crate::knet::{blame, over_knet, Blame, KnetOptions};
 use crate::options::{Options, Profile};
 use crate::reached::Reached;
 use crate::run::{self, Outcome};
@@ -98,12 +98,14 @@ fn play_source(seed: u64) -> Played {
 fn play_profile(options: Options, flags: &str) -> Played {
     let report = run::run(options.clone(), 0);
     let time = Duration::from_nanos(report.time);
-    if overloaded_by_corosync(&options, &report.outcome) {
-        return Played { time, reached: report.reached, failure: None };
-    }
+    let outcome = match blame(&options, &report.outcome) {
+        Blame::Evensong => report.outcome,
+        Blame::Corosync => Outcome::Ok,
+        Blame::Both(silent) => run::run(*silent, 0).outcome,
+    };
     let profile = options.profile.to_possible_value().expect("every profile has a name");
     let arguments = format!("--profile {} --seed {}{flags}", profile.get_name(), options.seed);
-    Played { time, reached: report.reached, failure: Failure::of_run(&report.outcome, arguments) }
+    Played { time, reached: report.reached, failure: Failure::of_run(&outcome, arguments) }
 }
 
 fn play_search(seed: u64, search: Search) -> Played {

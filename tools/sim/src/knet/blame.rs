@@ -35,22 +35,54 @@ fn stuck(reason: &str) -> Symptom<'_> {
     Symptom::Stuck(reason.split(' ').filter(|word| !word.contains(char::is_numeric)).collect())
 }
 
-/// Whether corosync's traffic explains the failure of a mixed ring over knet with limited bandwidth. It does if a ring
-/// of only stand-ins fails in the same way, and the mixed ring passes when its stand-ins send nothing. Corosync's frame
-/// size alone explains a ring that is stuck on a link that cannot carry such frames, which `docs/reference/LIMITS.md` states.
-pub fn overloaded_by_corosync(options: &Options, outcome: &Outcome) -> bool {
-    let (corosync, seen) = (options.corosync_hosts(), symptom(outcome));
+/// The cause of a run's failure.
+#[derive(Debug)]
+pub enum Blame {
+    /// The outcome stands as it is.
+    Evensong,
+    /// Corosync's traffic has overloaded the network, which `docs/reference/LIMITS.md` states as a limit.
+    Corosync,
+    /// Corosync's traffic has ended the run before another failure could show. These options have silent stand-ins, and
+    /// lead to that failure.
+    Both(Box<Options>),
+}
+
+/// Finds out whether corosync's traffic explains the failure of a mixed ring over knet with limited bandwidth. It does if
+/// a ring of only stand-ins fails in the same way, and the mixed ring does not when its stand-ins send nothing.
+/// Corosync's frame size alone explains a ring that is stuck on a link that cannot carry such frames.
+pub fn blame(options: &Options, outcome: &Outcome) -> Blame {
+    let corosync = options.corosync_hosts();
+    let seen = symptom(outcome);
     let mixed = !corosync.is_empty() && options.plain_hosts != Corosync::All.hosts();
     if options.knet.is_none() || options.shapes.is_empty() || !mixed || seen.is_none() {
-        return false;
+        return Blame::Evensong;
     }
     if matches!(seen, Some(Symptom::Stuck(_))) && (has_short_queue(options) || outlasts_the_token(options)) {
-        return true;
+        return Blame::Corosync;
+    }
+    let baseline = Options { plain_hosts: Corosync::All.hosts(), ..options.clone() };
+    if symptom(&run(baseline, 0).outcome) != seen {
+        return Blame::Evensong;
     }
     let mut silent = options.clone();
-    silent.programs.iter_mut().filter(|spec| corosync.contains(&spec.host)).for_each(|spec| spec.rate = 0);
-    let baseline = Options { plain_hosts: Corosync::All.hosts(), ..options.clone() };
-    symptom(&run(baseline, 0).outcome) == seen && run(silent, 0).outcome == Outcome::Ok
+    for spec in &mut silent.programs {
+        if corosync.contains(&spec.host) {
+            spec.rate = 0;
+        }
+    }
+    let without_traffic = run(silent.clone(), 0).outcome;
+    compare(outcome, &without_traffic, silent)
+}
+
+/// Compares a failure that stand-ins alone also show with the outcome of the run with `silent` stand-ins.
+fn compare(outcome: &Outcome, without_traffic: &Outcome, silent: Options) -> Blame {
+    if *without_traffic == Outcome::Ok {
+        Blame::Corosync
+    } else if symptom(without_traffic) == symptom(outcome) {
+        Blame::Evensong
+    } else {
+        Blame::Both(Box::new(silent))
+    }
 }
 
 /// Whether some queue cannot hold one full frame with all its copies.
@@ -79,6 +111,19 @@ fn copies(options: &Options, side: Side) -> u64 {
 mod tests {
     use super::*;
     use crate::check::Wrong;
+    use crate::options::Profile;
+
+    #[test]
+    fn a_failure_that_remains_without_the_traffic_of_corosync_is_reported() {
+        let wrong = |property| Outcome::Wrong(Box::new(Wrong { property, text: String::new() }));
+        let silent = Options::draw(1, Profile::Congestion, None);
+        let blame = |without_traffic| compare(&wrong(Property::StableMembership), &without_traffic, silent.clone());
+
+        assert!(matches!(blame(Outcome::Ok), Blame::Corosync));
+        assert!(matches!(blame(wrong(Property::StableMembership)), Blame::Evensong));
+        assert!(matches!(blame(wrong(Property::Starvation)), Blame::Both(_)));
+        assert!(matches!(blame(Outcome::Crash(String::new())), Blame::Both(_)));
+    }
 
     #[test]
     fn failures_are_the_same_only_if_they_differ_in_nothing_but_numbers() {

@@ -20,7 +20,7 @@ mod nonces;
 mod options;
 mod rollout;
 
-pub use blame::overloaded_by_corosync;
+pub use blame::{blame, Blame};
 pub(crate) use datagram::Datagram;
 pub(crate) use draw::draw;
 pub use draw::over_knet;
