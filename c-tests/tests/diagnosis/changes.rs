@@ -154,7 +154,10 @@ fn swap_ids(scene: &mut Scene) {
             it["advice"] == ""
                 && it["what"].as_str().is_some_and(|what| what.contains("the purpose of that is unclear"))
         };
-        (!problems.is_empty() && problems.iter().all(is_unclear)).then_some(()).ok_or(format!("{problems:#?}"))
+        if problems.is_empty() || !problems.iter().all(is_unclear) {
+            return Err(format!("{problems:#?}"));
+        }
+        Ok(())
     });
     scene.change_all(udpu());
 }

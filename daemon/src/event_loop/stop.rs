@@ -2,8 +2,9 @@
 //! libraries have already reported them as sent. The services then announce that this node leaves, and finally the ring
 //! does. The loop runs as usual meanwhile, so the node keeps its quorum and feeds the watchdog.
 //!
-//! No timer ends the drain. It passes slow readers, and a stall ends by the protocol's own timeouts, so the daemon asks the service
-//! manager for that much time whenever the drain has advanced. A drain that is stuck for longer is left to be killed.
+//! No timer ends the drain. It passes slow readers, and a stall ends by the protocol's own timeouts, so the daemon asks
+//! the service manager for that much time whenever the drain has advanced. A drain that is stuck for longer is left to
+//! be killed.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -52,7 +52,7 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
             moves.extend(moves_of(node, old, host, problems));
         }
     }
-    let doubt: Option<String> = moves.iter().find_map(|it| doubt(it, &active)).filter(|_| active.len() > 1);
+    let doubt: Option<String> = if active.len() > 1 { moves.iter().find_map(|it| doubt(it, &active)) } else { None };
     let running: BTreeSet<NodeId> = moves.iter().filter(|it| it.old.is_member).map(|it| it.old.id).collect();
     for Move { at, key, change, .. } in &moves {
         let problem = problems.error(at, key, format!("a reload cannot change {change}")).concern(Concern::Refused);
