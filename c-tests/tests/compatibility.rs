@@ -1,14 +1,20 @@
 //! This build can read the files that release 0.1.0 wrote, and still has all JSON fields and cmap keys of that release.
-//! `fixtures/0.1.0/README.md` says how the fixtures were recorded.
+//! `fixtures/0.1.0/README.md` says how the fixtures were recorded, and why they cover the later releases. A library or
+//! daemon up to release 0.5.0 is refused.
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::{Read, Write};
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use c_tests::json::Fields;
 use c_tests::lab::{Config, Engine, Group, Lab, Node};
 use c_tests::{stage, Program, Setup};
+use evensong_proto::{
+    Hello, Service, Status, Welcome, DEFAULT_RING, HELLO_SIZE, RUN_DIR_ENV, SOCKET_NAME, WELCOME_SIZE,
+};
 use serde_json::Value;
 
 /// If this environment variable names a directory, the test records this build's output and files there, as fixtures
@@ -90,6 +96,40 @@ fn every_record_of_a_blackbox_file_is_read() {
         parse(text).as_array().expect("a list").iter().map(fields).collect::<Vec<_>>()
     };
     assert_eq!(records(&command.arg("--json").run().expect_success().stdout), records(&read("json/blackbox.json")));
+}
+
+/// The libraries up to release 0.4.0 set no flag in their handshake, and those of 0.5.0 the flag 1.
+#[test]
+fn a_library_up_to_release_0_5_0_is_refused_and_the_log_has_the_remedy() {
+    for flags in [0, 1] {
+        let mut daemon = Setup::default().start();
+        let mut socket = UnixStream::connect(daemon.run_dir().join(SOCKET_NAME)).expect("a daemon");
+        let hello = Hello { version_min: 1, version_max: 1, service: Service::Cpg as u32, pid: 1, flags };
+        socket.write_all(&hello.to_bytes()).expect("a handshake");
+        let mut answer = [0; WELCOME_SIZE];
+        socket.read_exact(&mut answer).expect("an answer");
+        assert_eq!(Welcome::from_bytes(&answer), Some(Welcome::refusal(Status::Version.code())));
+        assert!(daemon.stop().0.success());
+        assert!(daemon.log().contains("link it again if it is linked statically"), "{}", daemon.log());
+    }
+}
+
+/// The mock answers as a daemon up to release 0.5.0 does, without features.
+#[test]
+fn a_command_tells_the_operator_to_restart_a_daemon_up_to_release_0_5_0() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let listener = UnixListener::bind(directory.path().join(SOCKET_NAME)).expect("a socket");
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            client.read_exact(&mut [0; HELLO_SIZE]).expect("a handshake");
+            client.write_all(&Welcome { features: 0, ..Welcome::accept(DEFAULT_RING) }.to_bytes()).expect("a client");
+        }
+    });
+    for (command, argument) in [("bin/evensong", "status"), ("sbin/corosync-cfgtool", "-R")] {
+        let done = Program::new(stage::usr().join(command)).arg(argument).env(RUN_DIR_ENV, directory.path()).run();
+        assert_ne!(done.code(), Some(0), "{command}");
+        assert!(done.stderr.contains("incompatible release: restart it"), "{command}: {}", done.stderr);
+    }
 }
 
 /// Unlike the recorded output of the commands, the schema includes fields that the recorded cluster did not produce,

@@ -17,13 +17,21 @@ enum { IDLE, OFFERED, CLAIMED, COMPLETE, WITHDRAWN };
 static struct conn peer;
 static uint32_t head;
 
+/* The first byte of an event's header is spare, and the next three hold its length in little-endian order. */
+static uint32_t length_of(const struct record *event)
+{
+	const unsigned char *bytes = (const unsigned char *)event;
+
+	return bytes[1] | bytes[2] << 8 | bytes[3] << 16;
+}
+
 static struct record *next_event(void)
 {
 	struct record *event = (struct record *)(peer.memory + peer.welcome.event_at + head);
 
 	while (__atomic_load_n(word(&peer, EVENT_TAIL), __ATOMIC_ACQUIRE) == head)
 		usleep(1000);
-	head += 16 + (event->len + 15) / 16 * 16;
+	head += 16 + (length_of(event) + 15) / 16 * 16;
 	return event;
 }
 
@@ -33,7 +41,7 @@ static void expect_message(const char *text, uint32_t len)
 	struct record *event = next_event();
 
 	assert(event->kind == CPG_DELIVER && event->flags == 0 && event->b == 77);
-	assert(event->len == len && memcmp(event + 1, text, len) == 0);
+	assert(length_of(event) == len && memcmp(event + 1, text, len) == 0);
 	for (; len % 16 != 0; len++)
 		assert(((char *)(event + 1))[len] == 0);
 }

@@ -37,7 +37,7 @@ static void garbage(void)
  */
 static void refused(uint32_t first, uint32_t last, uint32_t service, uint32_t status, const char *what)
 {
-	uint32_t words[16] = {MAGIC, first, last, service, (uint32_t)getpid()};
+	uint32_t words[16] = {MAGIC, first, last, service, (uint32_t)getpid(), REQUIRED};
 	int memory, fd = connect_socket();
 	struct welcome welcome = send_hello(fd, words, &memory);
 
@@ -64,7 +64,7 @@ static void truncated_hello(int stay)
 /* A hello that arrives one byte at a time is valid. */
 static void byte_by_byte(void)
 {
-	uint32_t words[16] = {MAGIC, 1, 1, CPG, (uint32_t)getpid()};
+	uint32_t words[16] = {MAGIC, 1, 1, CPG, (uint32_t)getpid(), REQUIRED};
 	int memory, fd = connect_socket();
 	struct welcome welcome;
 
@@ -80,7 +80,7 @@ static void byte_by_byte(void)
 static void descriptors(uint32_t service)
 {
 	enum { COUNT = 64 };
-	uint32_t words[16] = {MAGIC, 1, 1, service, (uint32_t)getpid()};
+	uint32_t words[16] = {MAGIC, 1, 1, service, (uint32_t)getpid(), REQUIRED};
 	char control[CMSG_SPACE(sizeof(int) * COUNT)];
 	struct iovec part = {words, 64};
 	struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = control,
@@ -104,11 +104,11 @@ static void descriptors(uint32_t service)
 /* Sends a valid hello, never reads the reply, and fills the socket with wake-up bytes. */
 static void never_reads(void)
 {
-	uint32_t words[16] = {MAGIC, 1, 1, CPG, (uint32_t)getpid()};
+	uint32_t words[16] = {MAGIC, 1, 1, CPG, (uint32_t)getpid(), REQUIRED};
 	char bytes[1024];
 	int fd = connect_socket();
 
-	memset(bytes, 'R', sizeof bytes);
+	memset(bytes, '.', sizeof bytes);
 	send(fd, words, 64, MSG_NOSIGNAL);
 	for (int at = 0; at < 200; at++)
 		send(fd, bytes, sizeof bytes, MSG_NOSIGNAL | MSG_DONTWAIT);

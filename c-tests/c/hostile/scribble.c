@@ -297,12 +297,12 @@ static void after_shutdown(struct conn *conn)
 	expect(0, "the daemon did not close the connection after the client shut down its socket");
 }
 
-/* Fills the socket with 'R' bytes, each of which asks the daemon for a notification. The client reads nothing. */
+/* Fills the socket with bytes, each of which wakes the daemon. The client reads nothing. */
 static void flood_wakeups(struct conn *conn)
 {
 	char bytes[4096];
 
-	memset(bytes, 'R', sizeof bytes);
+	memset(bytes, '.', sizeof bytes);
 	for (int at = 0; at < 300; at++)
 		send(conn->fd, bytes, sizeof bytes, MSG_NOSIGNAL | MSG_DONTWAIT);
 }

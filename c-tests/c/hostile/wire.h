@@ -19,6 +19,8 @@
 #include <unistd.h>
 
 #define MAGIC 0x65767331u
+/* The flags of a hello that every client must set. */
+#define REQUIRED 25u
 #define CPG 2u
 #define EVS 20u
 /* The byte offsets of words in the control page. CONTROL is the size of that page. */
@@ -34,7 +36,7 @@ enum { CPG_JOIN = 0x0201, CPG_LEAVE, CPG_MCAST, CPG_PARTIAL, CPG_MEMBERSHIP, CPG
 /* The reply to a hello. `status` is a cs_error_t, so 1 is CS_OK. The *_at fields are offsets into the memfd. */
 struct welcome {
 	uint32_t magic, version, status, size, request_at, request_size, event_at, event_size, reply_at, reply_size,
-		max_atomic, loan_at, loan_size, zero[3];
+		max_atomic, loan_at, loan_size, features, zero[2];
 };
 
 /*
@@ -121,7 +123,7 @@ static inline struct welcome read_welcome(int fd, int *memory_fd)
 	return welcome;
 }
 
-/* The words of a hello are MAGIC, the lowest and highest supported version, the service and the pid, then zeros. */
+/* The words of a hello are MAGIC, the lowest and highest supported version, the service, the pid and the flags. */
 static inline struct welcome send_hello(int fd, const uint32_t words[16], int *memory_fd)
 {
 	send(fd, words, 64, MSG_NOSIGNAL);
@@ -131,7 +133,7 @@ static inline struct welcome send_hello(int fd, const uint32_t words[16], int *m
 /* Opens a connection as the library does. Returns 0 if the daemon rejects it. */
 static inline int open_conn(struct conn *conn, uint32_t service)
 {
-	uint32_t words[16] = {MAGIC, 1, 1, service, (uint32_t)getpid()};
+	uint32_t words[16] = {MAGIC, 1, 1, service, (uint32_t)getpid(), REQUIRED};
 
 	conn->fd = connect_socket();
 	conn->tail = 0;

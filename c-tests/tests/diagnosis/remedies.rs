@@ -53,7 +53,6 @@ static REMEDIES: &[(&str, Test)] = &[
     ("It may use another address", By("start with another address")),
     ("If it is gone for good", By("node gone without a nodelist")),
     ("Check the firewalls and routes on that path", By("pair cut, knet")),
-    ("the node rejoins when the loss ends", InDiagnosis),
     ("It is stopped, starved of CPU", By("frozen")),
     ("evensong history shows the cause", By("stall budget")),
     ("This is normal for some seconds", By("pair cut, udpu")),

@@ -171,7 +171,7 @@ fn a_full_queue_is_an_error_and_try_send_still_works() {
     let mut group = Group::join(&daemon, "g").expect("a group");
     running.signal(nix::sys::signal::Signal::SIGSTOP);
     let count = fill(&group);
-    #[expect(deprecated, reason = "programs of release 0.3.0 must keep working")]
+    #[expect(deprecated, reason = "programs that use the deprecated call must keep working")]
     let is_sent = group.try_send(&[0; 1000]);
     running.signal(nix::sys::signal::Signal::SIGCONT);
     assert!(is_sent == Ok(false) && (0..count).all(|_| message(&mut group).len() == 1000));

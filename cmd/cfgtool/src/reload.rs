@@ -15,6 +15,7 @@ use crate::{ask, connect};
 /// How long to wait for the members. A reload can take 15 s if a name server is slow.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(50);
+const UNSUPPORTED: &str = "it runs an unsupported release, so upgrade it to 0.7.0 and restart its daemon";
 
 /// The results of one reload request on all members.
 #[derive(Debug, Default)]
@@ -47,7 +48,7 @@ impl Results {
                 }
                 None if record.member_since.is_none_or(|ring| ring > request[0]) => "the membership has changed",
                 None if daemon.is_some_and(|daemon| daemon.implementation == "corosync") => "it runs corosync",
-                None if daemon.is_some_and(|daemon| !daemon.reports) => "it runs an earlier release",
+                None if daemon.is_some_and(|daemon| !daemon.reports) => UNSUPPORTED,
                 None => {
                     results.incomplete = true;
                     "it has not answered"
@@ -58,16 +59,17 @@ impl Results {
         results
     }
 
-    /// Waits for the members' results of the latest reload that the local node `own` has handled. The results are empty
-    /// if the local daemon is from an older release that does not collect them.
+    /// Waits for the members' results of the latest reload that the local node `own` has handled. Fails if the local
+    /// daemon has no record of that reload, because its diagnosis has stopped.
     fn collect(own: u32) -> Result<Results, Status> {
         let (statistics, deadline) = (Maps::statistics()?, Instant::now() + RESULT_TIMEOUT);
         let mut records = record::read(&statistics)?;
         let request = records.get(&own).and_then(|record| Some(record.daemon.as_ref()?.reload.as_ref()?.request));
+        let request = request.ok_or(Status::NotExist)?;
         let members: Vec<u32> =
             records.iter().filter(|(_, it)| it.member_since.is_some()).map(|(node, _)| *node).collect();
         loop {
-            let results = request.map(|request| Results::of(request, &members, &records)).unwrap_or_default();
+            let results = Results::of(request, &members, &records);
             if !results.incomplete || Instant::now() >= deadline {
                 return Ok(results);
             }
@@ -130,6 +132,15 @@ mod tests {
     use evensong_command::output::record::{Daemon, Reload};
 
     use super::*;
+
+    #[test]
+    fn a_member_of_a_release_without_reports_must_be_upgraded() {
+        let daemon = Some(Daemon { implementation: "evensong".to_owned(), ..Daemon::default() });
+        let record = NodeRecord { listed: true, member_since: Some(4), daemon, ..NodeRecord::default() };
+        let results = Results::of([8, 2], &[3], &[(3, record)].into());
+        assert_eq!(results.unknown, [(3, String::new(), UNSUPPORTED)]);
+        assert!(!results.incomplete);
+    }
 
     #[test]
     fn only_a_member_that_can_answer_is_awaited() {

@@ -81,6 +81,9 @@ fn hint(error: Status) -> String {
         }
         Status::Library => format!("Cannot connect to {socket}: is evensongd running?"),
         Status::Timeout => format!("The daemon at {socket} is not responding: it is stopped or hung"),
+        Status::Version => format!(
+            "The daemon at {socket} is of an incompatible release: restart it, so that it runs the installed one"
+        ),
         Status::TryAgain => "The daemon is not ready yet: try again in a moment".to_owned(),
         Status::Access => "Permission denied: only root and the users and groups listed in uidgid { } may connect\n\
              Only the primary group counts. For a supplementary one, run: sg GROUP -c COMMAND"
@@ -106,6 +109,11 @@ mod tests {
     #[test]
     fn a_refusal_says_which_group_counts() {
         assert!(hint(Status::Access).contains("Only the primary group counts"));
+    }
+
+    #[test]
+    fn an_older_daemon_must_be_restarted() {
+        assert!(hint(Status::Version).contains("incompatible release: restart it"));
     }
 
     #[test]

@@ -1,9 +1,7 @@
 //! Access to the daemon's two cmap maps: the configuration and the statistics.
 
-use std::sync::OnceLock;
-
 use evensong_connection::{Service, Session};
-use evensong_proto::cmap::{Answer, Request, BULK_KEY};
+use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::{Status, Value};
 
@@ -12,10 +10,6 @@ use crate::progress;
 /// A connection to one of the maps. Errors are `cs_error_t` values.
 pub struct Maps {
     session: Session,
-    /// The selected map: 0 for the configuration, or `STATISTICS`.
-    map: u32,
-    /// Whether the daemon supports bulk iteration, which returns many keys per request. Probed on first use.
-    has_bulk: OnceLock<bool>,
 }
 
 const STATISTICS: u32 = 1;
@@ -23,12 +17,12 @@ const STATISTICS: u32 = 1;
 impl Maps {
     /// Connects to the configuration map, which also has the services' runtime state.
     pub fn config() -> Result<Maps, Status> {
-        Session::open_command(Service::Cmap).map(|session| Maps { session, map: 0, has_bulk: OnceLock::new() })
+        Session::open_command(Service::Cmap).map(|session| Maps { session })
     }
 
     /// Connects to the statistics map.
     pub fn statistics() -> Result<Maps, Status> {
-        let maps = Maps { map: STATISTICS, ..Maps::config()? };
+        let maps = Maps::config()?;
         maps.session.ask(Request::UseMap { map: STATISTICS })?;
         Ok(maps)
     }
@@ -72,35 +66,16 @@ impl Maps {
         self.session.ask(Request::Set { key: key.to_owned(), value }).map(|_| ())
     }
 
-    /// Checks for bulk iteration, which the daemon announces with [`BULK_KEY`] in the statistics map. A connection to
-    /// the configuration map must switch maps to read that key. The daemon refuses the switch if the connection has
-    /// trackers, and the result is then false.
-    fn probe_bulk(&self) -> bool {
-        let select = |map| self.map == STATISTICS || self.session.ask(Request::UseMap { map }).is_ok();
-        if !select(STATISTICS) {
-            return false;
-        }
-        let has_key = self.get(BULK_KEY).is_ok_and(|value| value.is_some());
-        let is_restored = select(self.map);
-        has_key && is_restored
-    }
-
     /// All keys with this prefix, in the map's order. Keys that are deleted during the iteration may be missing.
     pub fn all(&self, prefix: &str) -> Result<Vec<(String, Value)>, Status> {
-        let has_bulk = *self.has_bulk.get_or_init(|| self.probe_bulk());
         let Answer::Iteration { iteration } = self.ask(Request::IterationStart { prefix: prefix.to_owned() })? else {
             return Err(Status::Library);
         };
         let mut all = Vec::new();
         loop {
-            match self.ask(if has_bulk {
-                Request::IterationBulk { iteration }
-            } else {
-                Request::IterationNext { iteration }
-            }) {
+            match self.ask(Request::IterationBulk { iteration }) {
                 Ok(Answer::Items { entries }) if entries.is_empty() => break,
                 Ok(Answer::Items { entries }) => all.extend(entries.into_iter().map(|it| (it.key, it.value))),
-                Ok(Answer::Item { key, value }) => all.push((key, value)),
                 Ok(_) => return Err(Status::Library),
                 Err(Status::NoSections) => break,
                 Err(error) => return Err(error),

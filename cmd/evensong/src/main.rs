@@ -8,7 +8,6 @@
 //! `sandbox` each have a module of the same name.
 
 mod config;
-mod earlier;
 #[cfg(test)]
 mod examples;
 mod history;

@@ -15,7 +15,7 @@ use evensong_command::{
     code_name, corosync_is_running, instance, progress, sandbox_node, Failure, Maps, Service, Session,
 };
 use evensong_core::stats::{health, membership};
-use evensong_daemon::health::{IPV6_EXTRA, TRACKED_VOTES};
+use evensong_daemon::health::IPV6_EXTRA;
 use evensong_daemon::net::path_mtu::path_mtu_to;
 use evensong_daemon::{HEALTH_CHECKING, HEALTH_PROBLEMS};
 use evensong_proto::cfg::{Answer, Request};
@@ -23,8 +23,6 @@ use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::votequorum::Info;
 use evensong_proto::{quorum, IterationKind, Status, Value};
-
-use crate::earlier;
 
 /// Transport when none is set.
 const DEFAULT_TRANSPORT: &str = "knet";
@@ -209,14 +207,7 @@ impl Source {
             snapshot.compare(before);
         }
         let records: BTreeMap<u32, NodeRecord> = record::parse(&statistics, record::PREFIX).collect();
-        // A daemon older than 0.3 publishes no records and no problems, so the command makes the diagnosis itself.
-        snapshot.problems = if records.is_empty() {
-            let has_device = text("quorum.device.model")?.is_some();
-            let tracked = self.config.number(TRACKED_VOTES).map_err(lost)?.unwrap_or(0);
-            earlier::problems(&snapshot, &statistics, &self.cluster, has_device, tracked as u32)
-        } else {
-            record::parse(&statistics, HEALTH_PROBLEMS).map(|(_, problem)| problem).collect()
-        };
+        snapshot.problems = record::parse(&statistics, HEALTH_PROBLEMS).map(|(_, problem)| problem).collect();
         add_records(&mut snapshot.nodes, records);
         disconnect_ended_daemons(&mut snapshot);
         self.before = Some(snapshot.clone());

@@ -421,7 +421,7 @@ impl Flow {
     /// Decides on a request that must `wait`. A call is refused only after it has waited too long, whereas corosync
     /// refuses it immediately. A fragment is refused like a call. Messages queued ahead of a call cannot be refused,
     /// because the library has already accepted them. So if a call is queued `behind` this request, as with the
-    /// libraries of corosync and of evensong up to 0.5.0, a bounded amount of them is let through to reach the call.
+    /// libraries of corosync, a bounded amount of them is let through to reach the call.
     #[cold]
     fn obstructed(
         &mut self,

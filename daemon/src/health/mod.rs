@@ -16,7 +16,7 @@
 //! | `guard` | stops all this after a panic |
 
 mod alarms;
-pub mod diagnosis;
+pub(crate) mod diagnosis;
 #[cfg(test)]
 mod fuzz;
 mod guard;
@@ -83,7 +83,7 @@ const STALL_MIN: Duration = Duration::from_millis(500);
 /// A received packet counts as evidence for at least this long, however short the ping interval is.
 const FRESH_MIN: Duration = Duration::from_secs(3);
 /// The cmap key with the expected votes that `expected_votes_tracking` has stored.
-pub const TRACKED_VOTES: &str = "runtime.votequorum.ev_tracking_barrier";
+pub(crate) const TRACKED_VOTES: &str = "runtime.votequorum.ev_tracking_barrier";
 
 fn duration(span: Span) -> Duration {
     Duration::from_nanos(span.0)

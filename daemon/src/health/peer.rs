@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use evensong_core::observation::Departure;
-use evensong_core::service::capability::{COMPACT_CPG, SUMMARY};
+use evensong_core::service::capability::SUMMARY;
 use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_core::wire::status::{sentinel_report, Body};
 use evensong_proto::ids::NodeId;
@@ -193,16 +193,13 @@ impl Peer {
         }
     }
 
-    /// The peer's daemon and version, for `evensong status`. Releases that send no summary are recognized by their
-    /// capability flags.
+    /// The peer's daemon and version, for `evensong status`.
     pub fn daemon_json(&self) -> Value {
         let (implementation, version) = match self.daemon {
             None => return Value::Null,
             Some(Daemon::Corosync) => ("corosync", None),
             Some(_) if self.reports() => ("evensong", self.summary.as_ref().map(|summary| summary.version.as_str())),
-            Some(Daemon::Evensong(flags)) => {
-                ("evensong", Some(if flags & COMPACT_CPG == 0 { "0.1.0" } else { "0.2.0" }))
-            }
+            Some(Daemon::Evensong(_)) => ("evensong", None),
         };
         let reload = self.summary.as_ref().and_then(|summary| summary.reload.as_ref());
         json!({ "implementation": implementation, "version": version, "reports": self.reports(), "reload": reload })

@@ -1,7 +1,7 @@
 //! Synchronous calls: one request at a time, and its reply from the reply area.
 //!
 //! A call in the request ring buffer waits behind the client's queued messages. So the calls of the messaging services
-//! are posted in the control page instead, if the daemon supports that, or follow a barrier that is.
+//! are posted in the control page instead, or follow a barrier that is.
 
 use std::sync::atomic::Ordering;
 
@@ -38,12 +38,11 @@ impl Calls {
             // This is not a signal handler, but a forked child that has timed out waiting for the lock.
             return Err(Status::TryAgain);
         }
-        let may_post = channel.memory.layout().has_posted_calls();
-        if may_post && request::is_postable(request.header.kind) && request.arguments.len() <= POSTED_ARGUMENTS_MAX {
+        if request::is_postable(request.header.kind) && request.arguments.len() <= POSTED_ARGUMENTS_MAX {
             return post(channel, request.header.kind, request.arguments, deadline);
         }
         let claim = requests.precedence.claim();
-        if may_post && request::needs_barrier(&request.header) && channel.has_queued_requests() {
+        if request::needs_barrier(&request.header) && channel.has_queued_requests() {
             match post(channel, kind::BARRIER, &[], deadline)? {
                 (Status::Ok, _) => {}
                 // The caller must not take this for the daemon's answer to its own request.
@@ -108,7 +107,9 @@ fn wait_for_reply(channel: &Channel, number: u32, deadline: Deadline) -> Result<
         }
         futex_wait(seq, now, LIVENESS_INTERVAL);
         if !is_answered(seq.load(Ordering::Acquire), number) {
-            channel.check_alive().then_some(()).ok_or(Status::Library)?;
+            if !channel.check_alive() {
+                return Err(Status::Library);
+            }
             // Timing out is safe: a late reply carries this call's number, so the next call cannot mistake it for its
             // own.
             deadline.check()?;

@@ -25,7 +25,8 @@ pub fn run_dir() -> PathBuf {
     dir.map_or_else(|| PathBuf::from(DEFAULT_RUN_DIR), |dir| PathBuf::from(OsString::from_vec(dir)))
 }
 
-/// Connects to the daemon and maps the shared memory. [`Status::Timeout`] if it does not answer within `timeout`.
+/// Connects to the daemon and maps the shared memory. Fails with [`Status::Timeout`] if the daemon does not answer within
+/// `timeout`, and with [`Status::Version`] if it is too old.
 pub fn establish(run_dir: &Path, hello: Hello, timeout: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
     let address = UnixAddr::new(&run_dir.join(SOCKET_NAME)).map_err(|_| Status::Library)?;
     let fd = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).map_err(error_code)?;
@@ -52,6 +53,9 @@ pub fn establish(run_dir: &Path, hello: Hello, timeout: Option<Duration>) -> Res
     if welcome.status != Status::Ok.code() {
         return Err(Status::from_code(welcome.status).unwrap_or(Status::Library));
     }
+    if !welcome.is_supported() {
+        return Err(Status::Version);
+    }
     let memory = Memory::receive(memory.ok_or(Status::Library)?.as_fd(), welcome);
     let memory = memory.map_err(|error| match error.raw_os_error() {
         // EAGAIN: the client uses `mlockall`, and the mapping exceeds its limit of locked memory.
@@ -67,7 +71,7 @@ pub fn hello(service: Service) -> Hello {
     // them. It may do so after it has connected, so services without bulk data never ask for large ones.
     let has_bulk_data = matches!(service, Service::Cpg | Service::Evs | Service::Saf);
     let size = if has_bulk_data && !sys::locks_memory() { 0 } else { Hello::SMALL_BUFFERS };
-    let flags = Hello::COUNTS_WAKEUPS | Hello::SPARE_BYTE | Hello::POSTED_CALLS | size;
+    let flags = Hello::REQUIRED | size;
     Hello { version_min: VERSION, version_max: VERSION, service: service as u32, pid: std::process::id(), flags }
 }
 

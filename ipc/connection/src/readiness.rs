@@ -101,7 +101,7 @@ impl Readiness {
     fn read_bytes(&mut self, channel: &Channel) {
         let mut wait = ByteWait::default();
         while self.unread != 0 {
-            match receive(channel, self.unread, 0) {
+            match receive(channel, self.unread) {
                 0 if channel.control().wakeup_bytes().take_unsent() => self.unread -= 1,
                 0 if !wait.pause(channel) => return,
                 count => self.unread -= count,
@@ -129,8 +129,6 @@ fn take_bytes(channel: &Channel, head: u32) -> Option<u32> {
     let (control, mut wait) = (channel.control(), ByteWait::default());
     while control.event_armed().load(Ordering::Acquire) == 0 && control.event_tail().load(Ordering::Relaxed) == head {
         match control.wakeup_bytes().take_all() {
-            // A daemon up to 0.4.0 sends one byte, and does not count it.
-            0 if receive(channel, 1, libc::MSG_PEEK) != 0 => return Some(control.wakeup_bytes().take_all().max(1)),
             0 if wait.pause(channel) => {}
             0 => break,
             taken => return Some(taken),
@@ -140,8 +138,8 @@ fn take_bytes(channel: &Channel, head: u32) -> Option<u32> {
 }
 
 /// Receives up to `most` bytes, and returns their number.
-fn receive(channel: &Channel, most: u32, flags: libc::c_int) -> u32 {
-    match sys::receive(channel.fd(), &mut [0; BYTES_MAX as usize][..most.min(BYTES_MAX) as usize], flags) {
+fn receive(channel: &Channel, most: u32) -> u32 {
+    match sys::receive(channel.fd(), &mut [0; BYTES_MAX as usize][..most.min(BYTES_MAX) as usize], 0) {
         Ok(count @ 1..) => return count as u32,
         Err(error) if error.kind() == ErrorKind::WouldBlock => {}
         // The socket may stay readable, so the caller's poll would not wait.
@@ -170,7 +168,9 @@ impl ByteWait {
             // The daemon may answer in the shared memory instead of sending the byte, so this poll needs a timeout.
             sys::poll_in(channel.fd(), BYTE_TIMEOUT);
         } else {
-            (0..BYTE_SPINS).for_each(|_| std::hint::spin_loop());
+            for _ in 0..BYTE_SPINS {
+                std::hint::spin_loop();
+            }
         }
         true
     }

@@ -1,8 +1,8 @@
 //! Tests against a mock of the daemon's end: event lifetimes, ownership of zero-copy blocks, and invalid records.
 
-use std::io::{IoSlice, Write};
+use std::io::{IoSlice, Read, Write};
 use std::os::fd::{AsFd, AsRawFd};
-use std::os::unix::net::UnixStream;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::sync::atomic::Ordering;
 
 use evensong_proto::event::{self, kind};
@@ -35,6 +35,7 @@ impl Daemon {
             self.events.push(&self.memory, EventPosition(control), header, &[Body::of_slice(body)], Reach::All);
         assert_eq!(pushed, Ok(true));
         if signal::publish(control.event_tail(), self.events.tail(), control.event_armed()) {
+            control.wakeup_bytes().count_first();
             self.socket.write_all(b".").expect("a wake-up");
         }
     }
@@ -62,6 +63,23 @@ fn message<'a>(dispatch: &'a mut Dispatch<'_>) -> &'a [u8] {
 
 fn is_readable(connection: &Connection) -> bool {
     crate::sys::poll_in(connection.fd(), std::time::Duration::ZERO) != 0
+}
+
+#[test]
+fn a_daemon_without_the_features_of_the_layout_is_refused() {
+    let directory = std::env::temp_dir().join(format!("evensong-handshake-{}", std::process::id()));
+    std::fs::create_dir(&directory).expect("a new directory");
+    let listener = UnixListener::bind(directory.join(evensong_proto::SOCKET_NAME)).expect("a socket");
+    let daemon = std::thread::spawn(move || {
+        let (mut client, _) = listener.accept()?;
+        client.read_exact(&mut [0; evensong_proto::HELLO_SIZE])?;
+        client.write_all(&Welcome { features: 0, ..Welcome::accept(DEFAULT_RING) }.to_bytes())
+    });
+    let hello = crate::connect::hello(crate::Service::Cpg);
+    let refusal = crate::connect::establish(&directory, hello, None).err();
+    std::fs::remove_dir_all(&directory).expect("it was created");
+    assert_eq!(refusal, Some(Status::Version));
+    daemon.join().expect("no panic").expect("a handshake");
 }
 
 /// The hangup wakes an edge-triggered waiter only once. The earlier dispatch call and the request select the paths on
@@ -99,7 +117,6 @@ fn borrowed_events_survive_many_laps_of_the_ring_buffer() {
     assert_eq!(daemon.event_head(), daemon.events.tail());
 }
 
-/// The mock does not count its wake-up bytes, like a daemon up to 0.4.0.
 #[test]
 fn the_socket_is_emptied_when_the_last_event_is_taken() {
     let (mut daemon, connection) = connect();
@@ -116,7 +133,6 @@ fn the_socket_stays_readable_while_a_further_wake_up_cannot_be_sent() {
     let (mut daemon, connection) = connect();
     [b"one", b"two"].into_iter().for_each(|data| daemon.deliver(data));
     let bytes = Control(&daemon.memory).wakeup_bytes();
-    bytes.count_first();
     bytes.count_further();
     bytes.add_unsent();
     for (data, readable) in [(b"one", true), (b"two", false)] {

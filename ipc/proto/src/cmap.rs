@@ -72,8 +72,7 @@ coded! {
             /// The library's id for this tracker, which the daemon returns in each event.
             mark: u64,
         },
-        /// Fetches as many further keys of an iteration as fit into a reply. Only a daemon that has [`BULK_KEY`]
-        /// supports this request.
+        /// Fetches as many further keys of an iteration as fit into a reply.
         0x000c => IterationBulk {
             /// The id that `IterationStart` returned.
             iteration: u64,
@@ -81,8 +80,7 @@ coded! {
     }
 }
 
-/// A statistics key that advertises `IterationBulk`. An older daemon lacks the key, and would close the connection on
-/// that request.
+/// A statistics key that advertises `IterationBulk`. The commands of release 0.7.0 read it before they use that request.
 pub const BULK_KEY: &str = "stats.api.bulk_iteration";
 
 coded_struct! {

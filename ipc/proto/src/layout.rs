@@ -8,7 +8,7 @@
 //! | offset | written by | word |
 //! |---|---|---|
 //! | 0 | daemon, once | magic, version, then offsets and sizes of the two ring buffers and the reply area |
-//! | 32 | daemon, once | events: the size of the largest record that the client may hold; 0 up to 0.4.0 |
+//! | 32 | daemon, once | events: the size of the largest record that the client may hold |
 //! | 64 | client | requests: tail |
 //! | 128 | daemon | requests: head |
 //! | 192 | both | requests: 1 = the daemon is not polling, so the client must wake it through the socket |
@@ -26,13 +26,13 @@
 //! | 704 | daemon | 1 = connection closed by the daemon, see the log |
 //! | 768 | both | events: 1 = the daemon waits for space; the client wakes it when half the event quota is free |
 //! | 832 | client | CPU from which the client last woke the daemon, plus one; 0: unknown |
-//! | 836 | client | reserved: clients of 0.1.0 write a scheduling hint here |
+//! | 836 | | reserved |
 //! | 896 | daemon | requests: the quota, in bytes of the ring buffer that the client should use; 0: all |
 //! | 960 | client | events: 1 = the client dispatches without waiting for the socket |
 //! | 1024 | daemon | events: 1 = the daemon has a backlog; 2 = the client must read before it sends |
 //! | 1028 | daemon | requests: 1 = the client must not send messages, because a call waits or the daemon stops |
 //! | 1088 | daemon | zero-copy: 1 = the daemon delivers the client's own messages by reference |
-//! | 1092 | daemon | smallest message that the client may *offer* for reading in place; 0: no offers, as in 0.1.0 |
+//! | 1092 | daemon | smallest message that the client may *offer* for reading in place; 0: no offers |
 //! | 1152 | client | zero-copy: bitmap of the allocated units (several words) |
 //! | 1216 | client | zero-copy: a counter that changes to wake a waiter when half of the units are free (futex) |
 //! | 1220 | client | zero-copy: 1 = a client thread sleeps on the word above |
@@ -87,7 +87,7 @@ pub mod offset {
     pub const CLOSED: usize = 704;
     pub const EVENT_ROOM_WANTED: usize = 768;
     pub const CLIENT_CPU: usize = 832;
-    /// Clients of 0.1.0 write a scheduling hint here, so IPC version 1 cannot reuse the word.
+    /// Release 0.1.0 used this word.
     pub const RESERVED: usize = 836;
     /// The client's quota of the request ring buffer.
     pub const REQUEST_SHARE: usize = 896;
@@ -250,7 +250,7 @@ pub struct Hello {
     pub service: u32,
     /// The client's process id in its own pid namespace.
     pub pid: u32,
-    /// The flags that [`Hello`] defines; 0 up to 0.4.0.
+    /// The flags that [`Hello`] defines.
     pub flags: u32,
 }
 
@@ -258,16 +258,18 @@ pub struct Hello {
 pub const HELLO_SIZE: usize = 64;
 
 impl Hello {
-    /// The client reads as many wake-up bytes as the daemon has counted, and not only one.
-    pub const COUNTS_WAKEUPS: u32 = 1;
+    /// The flags 1, 8 and 16, which every client sets: it counts its wake-up bytes, reads events with
+    /// [`Framing::SpareByte`], and posts calls in the control page.
+    pub const REQUIRED: u32 = 1 | 8 | 16;
     /// The client asks for the layout of [`Welcome::accept_small`].
     pub const SMALL_BUFFERS: u32 = 2;
     /// The client is one of evensong's commands, for which the daemon keeps a reserve beyond its limits.
     pub const COMMAND: u32 = 4;
-    /// The client asks for [`Welcome::SPARE_BYTE`].
-    pub const SPARE_BYTE: u32 = 8;
-    /// The client asks for [`Welcome::POSTED_CALLS`].
-    pub const POSTED_CALLS: u32 = 16;
+
+    /// Whether the client has all [`Hello::REQUIRED`] flags. A library up to release 0.5.0 would misread the events.
+    pub fn is_supported(self) -> bool {
+        self.flags & Hello::REQUIRED == Hello::REQUIRED
+    }
 
     /// The message as it goes over the socket.
     #[inline]
@@ -284,13 +286,10 @@ impl Hello {
     #[inline]
     pub fn from_bytes(bytes: &[u8; HELLO_SIZE]) -> Option<Hello> {
         let word = |n: usize| u32::from_ne_bytes([bytes[n * 4], bytes[n * 4 + 1], bytes[n * 4 + 2], bytes[n * 4 + 3]]);
-        (word(0) == MAGIC).then(|| Hello {
-            version_min: word(1),
-            version_max: word(2),
-            service: word(3),
-            pid: word(4),
-            flags: word(5),
-        })
+        if word(0) != MAGIC {
+            return None;
+        }
+        Some(Hello { version_min: word(1), version_max: word(2), service: word(3), pid: word(4), flags: word(5) })
     }
 }
 
@@ -311,7 +310,7 @@ impl Hello {
 /// | 40 | 4 | largest atomic message |
 /// | 44 | 4 | offset of the zero-copy area |
 /// | 48 | 4 | its size; 0 if there is none |
-/// | 52 | 4 | features; 0 up to 0.5.0 |
+/// | 52 | 4 | features: [`Welcome::FEATURES`] if the client is accepted |
 /// | 56 | 8 | zero |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
@@ -335,10 +334,9 @@ pub struct Welcome {
 pub const WELCOME_SIZE: usize = 64;
 
 impl Welcome {
-    /// The event ring buffer has [`Framing::SpareByte`].
-    pub const SPARE_BYTE: u32 = 1;
-    /// The client may post calls in the control page, and obeys [`offset::SENDS_PAUSED`].
-    pub const POSTED_CALLS: u32 = 2;
+    /// The features 1 and 2, which every connection has: the event ring buffer has [`Framing::SpareByte`], and the
+    /// client may post calls in the control page and obeys [`offset::SENDS_PAUSED`].
+    pub const FEATURES: u32 = 1 | 2;
 
     /// A refusal with a `cs_error_t` value.
     pub fn refusal(status: u32) -> Welcome {
@@ -389,32 +387,14 @@ impl Welcome {
             max_atomic: MAX_ATOMIC,
             loan_offset,
             loan_size,
-            features: 0,
+            features: Welcome::FEATURES,
         }
     }
 
-    /// Adds the features for a client with these flags of [`Hello`].
-    #[must_use]
-    pub fn for_client(self, flags: u32) -> Welcome {
-        let known = [(Hello::SPARE_BYTE, Welcome::SPARE_BYTE), (Hello::POSTED_CALLS, Welcome::POSTED_CALLS)];
-        let wanted = known.into_iter().filter(|(flag, _)| flags & flag != 0);
-        Welcome { features: wanted.fold(0, |all, (_, feature)| all | feature), ..self }
-    }
-
-    /// Whether the connection has [`Welcome::POSTED_CALLS`].
-    #[inline]
-    pub fn has_posted_calls(&self) -> bool {
-        self.features & Welcome::POSTED_CALLS != 0
-    }
-
-    /// The framing of the event ring buffer.
-    #[inline]
-    pub fn event_framing(&self) -> Framing {
-        if self.features & Welcome::SPARE_BYTE != 0 {
-            Framing::SpareByte
-        } else {
-            Framing::Plain
-        }
+    /// Whether the daemon has all [`Welcome::FEATURES`]. The client would misread the events of a daemon up to release
+    /// 0.5.0.
+    pub fn is_supported(&self) -> bool {
+        self.features & Welcome::FEATURES == Welcome::FEATURES
     }
 
     /// Adapts the layout to a service: SA Forum clients have large replies and no zero-copy buffers.

@@ -74,7 +74,7 @@ pub const EVS_MCAST_GROUPS_MAX: usize = EVS_BYTES_MAX as usize / EVS_GROUP_SIZE;
 pub const ARGS_MAX: u32 = super::layout::MAX_BODY;
 
 /// Flag of a `CPG_JOIN`: the group can do without this client, so one that stops reading is disconnected early instead
-/// of blocking the senders. Only native clients can set it, and daemons up to 0.3.0 ignore it.
+/// of blocking the senders. Only native clients can set it.
 pub const JOIN_EXPENDABLE: u32 = 1 << 16;
 /// Flag of a `CPG_JOIN`: the client also gets each transitional configuration as a `CPG_TOTEM_CONFCHG`. Only messages
 /// between that event and the next regular configuration can follow a message that the client has missed. The initial

@@ -1,5 +1,6 @@
-//! Native IPC version 1, byte for byte as release 0.1.0 encoded it. Statically linked clients carry
-//! that encoding with them. `c-tests/fixtures/0.1.0/README.md` says how the fixture was recorded.
+//! Native IPC version 1, byte for byte. Statically linked clients carry that encoding with them. The fixture is that of
+//! release 0.1.0, to which the later releases have only added.
+//! `c-tests/fixtures/0.1.0/README.md` says how the fixture was recorded.
 
 // The tests are ignored on big-endian hosts: the protocol uses host byte order, and the fixture is little-endian.
 
@@ -131,15 +132,27 @@ fn handshake() {
         assert_eq!(Service::from_number(hello.service), Some(service));
     }
     for welcome in [Welcome::accept(8 << 20), Welcome::accept(4 << 20), Welcome::refusal(11)] {
-        samples.bytes("welcome", &welcome.to_bytes());
+        samples.bytes("welcome", &Welcome { features: 0, ..welcome }.to_bytes());
         assert_eq!(Welcome::from_bytes(&welcome.to_bytes()), Some(welcome));
     }
     samples.0.push(format!("socket {}/{} {}", proto::DEFAULT_RUN_DIR, proto::SOCKET_NAME, proto::RUN_DIR_ENV));
     samples.assert_recorded("handshake");
 }
 
-/// A control page word that this release no longer uses stays reserved: clients or daemons of 0.1.0 still read or write
-/// it.
+/// The libraries up to release 0.4.0 set no flag, and those of 0.5.0 only the first three. Daemons up to 0.5.0 have no
+/// features.
+#[test]
+fn the_handshake_of_release_0_7_0_is_supported_but_not_that_of_0_5_0() {
+    let hello = |flags| Hello { version_min: 1, version_max: 1, service: 2, pid: PID, flags };
+    assert_eq!([0, 7, 25, 31].map(|flags| hello(flags).is_supported()), [false, false, true, true]);
+    assert_eq!(Hello::REQUIRED, 25);
+
+    let welcome = Welcome::accept(8 << 20);
+    assert_eq!(welcome.features, 3);
+    assert!(welcome.is_supported());
+    assert!(!Welcome { features: 0, ..welcome }.is_supported());
+}
+
 #[test]
 #[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn layout_and_status_codes() {

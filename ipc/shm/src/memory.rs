@@ -221,7 +221,7 @@ impl Memory {
 
     /// The event ring buffer.
     pub fn events(&self) -> Area {
-        Area { offset: self.layout.event_offset, size: self.layout.event_size, framing: self.layout.event_framing() }
+        Area { offset: self.layout.event_offset, size: self.layout.event_size, framing: Framing::SpareByte }
     }
 
     /// The reply area.

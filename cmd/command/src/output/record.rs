@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Maps;
 
-/// The prefix of the records in the statistics map. Daemons before 0.3 have none.
+/// The prefix of the records in the statistics map.
 pub const PREFIX: &str = "stats.health.nodes.";
 
 /// One node.
@@ -37,7 +37,7 @@ pub struct NodeRecord {
 pub struct Daemon {
     /// `evensong` or `corosync`.
     pub implementation: String,
-    /// Version and commit; null for corosync, which does not announce it.
+    /// Version and commit; null if the daemon has not announced it, which corosync never does.
     pub version: Option<String>,
     /// Whether the daemon sends health reports; corosync and evensong before 0.3 do not. Without them, the node's
     /// settings, reload results and clients are unknown, as are problems that would affect the daemon's next start.

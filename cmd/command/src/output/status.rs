@@ -137,7 +137,7 @@ pub struct Node {
     /// Remaining time for which the node must stay reachable without interruption before it may rejoin the ring; 0
     /// unless it is on probation after a removal.
     pub probation_ms: u64,
-    /// The daemon that the node runs; null if the node has not been a member, or if the local daemon is older than 0.3.
+    /// The daemon that the node runs; null if the node has not been a member, or if the local diagnosis has stopped.
     pub daemon: Option<Daemon>,
     /// Why it last left the local node's ring.
     pub departure: Option<Incident>,
@@ -158,7 +158,7 @@ pub struct Link {
     pub mtu: Option<u64>,
     /// Why traffic avoids this link when a better one is available; null unless the link is up and impaired.
     pub impairment: Option<Impairment>,
-    /// The local node's diagnostic data for this link; null if the local daemon is older than 0.3.
+    /// The local node's diagnostic data for this link; null if its diagnosis has stopped.
     pub evidence: Option<Evidence>,
 }
 

@@ -125,8 +125,7 @@ fn quorum(out: &Samples, quorum: &Quorum) {
 fn ring(out: &Samples, status: &Snapshot, stats: &Keys) {
     let number = |key: &str| stats.get(key).and_then(Value::as_u64);
     let scaled = |key, divisor: f64| number(key).map(|value| value as f64 / divisor);
-    // A daemon of release 0.1.0 reports only whole milliseconds.
-    let rotation = scaled(stats::TOKEN_ROTATION, 1e9).or(scaled("stats.srp.mtt_rx_token", 1e3));
+    let rotation = scaled(stats::TOKEN_ROTATION, 1e9);
     out.gauge("token_rotation_seconds", "Moving average of the token rotation time.", rotation);
     out.gauge("token_timeout_seconds", "Effective token timeout.", status.ring.token_timeout_ms as f64 / 1e3);
     let failure_timeout = status.ring.failure_timeout_ms.map(|ms| ms as f64 / 1e3);
@@ -247,9 +246,7 @@ mod tests {
 
     #[test]
     fn times_are_in_seconds() {
-        let mut stats = Keys::from([("stats.srp.mtt_rx_token".to_owned(), Value::U32(3))]);
-        assert!(up(&link_down(), &stats).contains("\nevensong_token_rotation_seconds 0.003\n"));
-        stats.insert(stats::TOKEN_ROTATION.to_owned(), Value::U64(42_000));
+        let stats = Keys::from([(stats::TOKEN_ROTATION.to_owned(), Value::U64(42_000))]);
         let text = up(&link_down(), &stats);
         for line in [
             "evensong_token_rotation_seconds 0.000042",

@@ -171,11 +171,6 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
                 advice!("Check the firewalls and routes on that path for {ports}, and that the nodelists are the same"),
             )
         }
-        (Kind::Lossy, _) => (
-            fewer.clone(),
-            format!("Packet loss keeps {} out of the ring", layout.names(fewer)),
-            advice!("Check the cables, bonds and switch ports there; the node rejoins when the loss ends"),
-        ),
         (Kind::DataPath, _) => (
             fewer.clone(),
             format!(
@@ -194,7 +189,7 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
             format!("{are} on probation after a removal; admission needs {} s more of stable contact", reports.least),
             advice!("evensong history shows the cause. Repair it; restarting the daemon there ends the probation"),
         ),
-        (Kind::Apart, _) => (
+        (Kind::Apart | Kind::Lossy, _) => (
             nodes.clone(),
             format!("{are} running, but not in this ring"),
             advice!("This is normal for some seconds after a start or a fault. If it lasts, run evensong status there"),

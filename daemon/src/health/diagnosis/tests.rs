@@ -119,16 +119,14 @@ fn the_most_specific_end_of_a_link_explains_it() {
 /// in a tie the absent node is blamed.
 #[test]
 fn a_lone_node_blames_itself_if_both_other_nodes_may_be_behind_the_fault() {
-    for kind in [DataPath, Lossy] {
-        let blamed = |seen: &[Seen<'_>]| {
-            let problems = diagnose_summaries(&layout(3), &summaries(1, seen));
-            problems.into_iter().find(|problem| problem.kind == kind).expect("no problem has this kind").nodes
-        };
-        assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2])]), [1]);
-        assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2, 3])]), [1]);
-        assert_eq!(blamed(&[(1, Heard, None, &[2]), (1, kind, None, &[2]), (1, Silent, None, &[3])]), [1]);
-        assert_eq!(blamed(&[(1, Heard, None, &[2]), (1, kind, None, &[2]), (1, Stopped, None, &[3])]), [2]);
-    }
+    let blamed = |seen: &[Seen<'_>]| {
+        let problems = diagnose_summaries(&layout(3), &summaries(1, seen));
+        problems.into_iter().find(|problem| problem.kind == DataPath).expect("no problem has this kind").nodes
+    };
+    assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, DataPath, None, &[2])]), [1]);
+    assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, DataPath, None, &[2, 3])]), [1]);
+    assert_eq!(blamed(&[(1, Heard, None, &[2]), (1, DataPath, None, &[2]), (1, Silent, None, &[3])]), [1]);
+    assert_eq!(blamed(&[(1, Heard, None, &[2]), (1, DataPath, None, &[2]), (1, Stopped, None, &[3])]), [2]);
 }
 
 #[test]
@@ -214,22 +212,6 @@ fn early_in_a_rollout_the_unapplied_files_explain_the_difference() {
 /// The summary of a member of another release, which has these findings in JSON.
 fn received(findings: &str) -> Summary {
     Summary::decode(format!(r#"{{"ring":0,"findings":[{findings}]}}"#).as_bytes()).expect("a valid summary")
-}
-
-/// Only release 0.3.0 reports loss without a link.
-#[test]
-fn a_node_that_an_earlier_release_keeps_out_for_loss_is_listed_until_it_rejoins() {
-    let heard = r#"{"kind":"heard","peers":[3]}"#;
-    let during = [received(heard), received(&format!(r#"{heard},{{"kind":"lossy","peers":[3]}}"#))];
-    let problems = diagnose_summaries(&layout(3), &during);
-    let [lossy] = &problems[..] else { panic!("{problems:#?}") };
-    assert_eq!((lossy.kind, &lossy.nodes[..]), (Lossy, &[3][..]));
-    assert!(lossy.advice.contains("the node rejoins when the loss ends"), "{lossy:?}");
-
-    // After the repair, that member withdraws its finding, and then admits the node.
-    let repaired = diagnose_summaries(&layout(3), &[received(heard), received(heard)]);
-    assert!(repaired.iter().map(|problem| problem.kind).eq([Apart]), "{repaired:#?}");
-    assert_eq!(diagnose_summaries(&layout(3), &[received(""), received(""), received("")]), []);
 }
 
 /// `exposed_key` stands in for a kind that only node 2 knows.

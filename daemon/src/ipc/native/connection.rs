@@ -69,11 +69,6 @@ pub struct NativeConnection {
     quota: Quota,
     /// The largest quota with several nodes.
     quota_multi_node: u32,
-    /// Whether the daemon is stopping, and the library is too old to know that state.
-    ignores_stop: bool,
-    /// Whether such a library is told that it must read its backlog before it sends. That also makes its dispatch calls
-    /// wait, so only a client with a request during the stop is told so.
-    feigns_backlog: bool,
 }
 
 impl NativeConnection {
@@ -92,8 +87,6 @@ impl NativeConnection {
             load: Load::default(),
             quota: Quota::new(memory.requests().size()),
             quota_multi_node: if service == Service::Saf { QUOTA_SAF } else { QUOTA_MULTI_NODE },
-            ignores_stop: false,
-            feigns_backlog: false,
             memory: Rc::new(memory),
         }
     }
@@ -117,7 +110,7 @@ impl Connection for NativeConnection {
     }
 
     fn on_ready(&mut self) -> Result<Liveness, Fault> {
-        Ok(self.notifier.on_ready(Control(&self.memory)))
+        Ok(self.notifier.on_ready())
     }
 
     fn memory_size(&self) -> u64 {
@@ -138,7 +131,6 @@ impl Connection for NativeConnection {
 
     fn consume_burst(&mut self, size: u32) {
         self.requests.consume_burst(size);
-        self.feigns_backlog = self.ignores_stop;
     }
 
     fn push_burst(&mut self, burst: &Burst<'_>) -> Result<bool, Fault> {
@@ -170,7 +162,6 @@ impl Connection for NativeConnection {
 
     fn consume(&mut self, backlog: &mut Backlog) -> Result<(), Fault> {
         self.requests.consume();
-        self.feigns_backlog = self.ignores_stop;
         let control = Control(&self.memory);
         if std::mem::take(&mut self.claimed) && Offer(control.offer_state()).complete(control.offer_waiting()) {
             futex_wake(control.offer_state());
@@ -205,8 +196,6 @@ impl Connection for NativeConnection {
 
     fn stop_accepting(&mut self) {
         self.requests.stop_accepting(&self.memory);
-        self.ignores_stop = !self.memory.layout().has_posted_calls();
-        self.feigns_backlog = self.ignores_stop && self.has_request();
     }
 
     fn queued_messages(&mut self) -> u64 {
@@ -250,7 +239,7 @@ impl Connection for NativeConnection {
     }
 
     fn flush(&mut self, backlog: BacklogState) -> bool {
-        self.events.publish(&self.memory, if self.feigns_backlog { BacklogState::Full } else { backlog });
+        self.events.publish(&self.memory, backlog);
         self.notifier.on_published(self.events.tail());
         if self.is_wakeup_deferred() {
             return false;

@@ -17,8 +17,6 @@ use crate::log;
 #[derive(Debug)]
 pub struct Notifier {
     socket: OwnedFd,
-    /// Whether the client can read more than one byte. Libraries up to 0.4.0 cannot.
-    counts_bytes: bool,
     /// The position up to which events are published.
     tail: u32,
     /// Whether events have been published since the last byte.
@@ -28,8 +26,8 @@ pub struct Notifier {
 }
 
 impl Notifier {
-    pub fn new(socket: OwnedFd, counts_bytes: bool) -> Notifier {
-        Notifier { socket, counts_bytes, tail: 0, has_news: false, has_failed: false }
+    pub fn new(socket: OwnedFd) -> Notifier {
+        Notifier { socket, tail: 0, has_news: false, has_failed: false }
     }
 
     pub fn fd(&self) -> BorrowedFd<'_> {
@@ -37,11 +35,9 @@ impl Notifier {
     }
 
     /// Reads the bytes with which the client has woken the daemon.
-    pub fn on_ready(&mut self, control: Control<'_>) -> Liveness {
+    pub fn on_ready(&self) -> Liveness {
         let mut bytes = [0; 64];
         match recv(self.socket.as_raw_fd(), &mut bytes, MsgFlags::MSG_DONTWAIT) {
-            // With the byte `R`, a library up to 0.4.0 asks for its descriptor to be made readable again.
-            Ok(count) if bytes[..count].contains(&b'R') => self.send_byte(control),
             Ok(1..) | Err(Errno::EAGAIN | Errno::EINTR) => {}
             Ok(0) | Err(Errno::ECONNRESET | Errno::ENOTCONN) => return Liveness::HungUp,
             Err(error) => log::report_failure(Operation::Poll, error),
@@ -76,7 +72,7 @@ impl Notifier {
 
     /// Whether [`Notifier::notify_again`] has work.
     pub fn has_unseen_news(&self, control: Control<'_>) -> bool {
-        self.has_news && self.counts_bytes && control.event_head().load(Ordering::Relaxed) != self.tail
+        self.has_news && control.event_head().load(Ordering::Relaxed) != self.tail
     }
 
     /// Whether [`Notifier::retry`] has work.
