@@ -17,15 +17,10 @@ runs_corosync() {
 	grep -qsx corosync "/proc/$pid/comm" && grep -qs /libqb "/proc/$pid/maps"
 }
 
-# undivert PATTERN [FUNCTION]: removes this package's diversions of matching files, except where FUNCTION fails for the
-# file. A diverted copy is moved back to the file's path if nothing is there, and is deleted otherwise.
+# Removes this package's diversions. A diverted copy is moved back to the file's path if nothing is there, and is deleted
+# otherwise.
 undivert() {
 	LC_ALL=C dpkg-divert --list evensong | while read -r _ _ file _ copy _; do
-		# shellcheck disable=SC2254 # it is a pattern
-		case $file in
-		$1) "${2:-true}" "$file" || continue ;;
-		*) continue ;;
-		esac
 		[ -e "$file" ] || [ -L "$file" ] || [ ! -e "$copy" ] || mv "$copy" "$file"
 		rm -f "$copy"
 		dpkg-divert --quiet --package evensong --no-rename --remove "$file"

@@ -40,23 +40,23 @@ rpm: dist
 	rm -rf target/rpm
 	env -u MAKEFLAGS rpmbuild -ta target/dist/evensong-*.tar.gz --nodeps --with rustup --define '_topdir $(CURDIR)/target/rpm'
 
-target/release-0.2.0/packaged: target/release-0.2.0/built
-	DEB_VERSION=0.1.0+git.8b19d55 sh $(@D)/tools/deb.sh
+target/release-0.7.0/packaged: target/release-0.7.0/built
+	sh $(@D)/tools/deb.sh
 	touch $@
 
-test-packages: deb dist target/release-0.2.0/packaged
+test-packages: deb dist target/release-0.7.0/packaged
 	@sh tools/deps.sh --containers
 	lintian --fail-on error target/deb/*.changes
 	for release in $(RELEASES); do bash c-tests/packages/run.sh $$release $(SCENARIOS) || exit; done
 
 # This runs on Debian 13, because Debian 12 does not package Pacemaker's test suite.
-test-cts: deb target/release-0.2.0/packaged
+test-cts: deb target/release-0.7.0/packaged
 	@sh tools/deps.sh --containers
 	bash c-tests/packages/run.sh trixie cts
 
 # This runs on Debian 12. In Debian 13, dlm_stonith loads a library that pacemaker no longer ships, and so never
 # confirms a fencing.
-test-vm: deb target/release-0.2.0/packaged
+test-vm: deb target/release-0.7.0/packaged
 	@sh tools/deps.sh --containers
 	@sh tools/machine.sh target/machine
 	bash c-tests/packages/run.sh bookworm vm

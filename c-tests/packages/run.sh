@@ -45,9 +45,9 @@ prepare_host
 trap finish EXIT
 trap 'exit 130' INT TERM
 cp target/deb/*.deb "$scratch/share"
-mkdir "$scratch/share/0.2.0"
-cp target/release-0.2.0/target/deb/*.deb "$scratch/share/0.2.0"
-rm "$scratch"/share/{,0.2.0/}*-dbgsym_*
+mkdir "$scratch/share/0.7.0"
+cp target/release-0.7.0/target/deb/*.deb "$scratch/share/0.7.0"
+rm "$scratch"/share/{,0.7.0/}*-dbgsym_*
 # Clone the repository and add the host's build to it, so that a step that only runs make install need not compile.
 git clone --quiet --no-hardlinks . "$scratch/share/clone"
 mkdir "$scratch/share/clone/target"

@@ -21,12 +21,10 @@ block() {
 		END { if (!found) { print "echo no such block in the manual; exit 1"; exit 1 } }' docs/*/"$1.md"
 }
 
-# The command to_evensong installs this build, and to_0_2_0 installs evensong 0.2.0. They run without standard input, so
+# The command to_evensong installs this build, and to_0_7_0 installs evensong 0.7.0. They run without standard input, so
 # the test fails if dpkg asks about a changed configuration file.
 to_evensong='apt install /mnt/evensong_*.deb /mnt/libevensong_*.deb'
-to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb /mnt/0.2.0/libevensong_*.deb'
-# The libraries of 0.2.0 are too old for pacemaker in Debian 13, so libevensong 0.2.0 is installed only on bookworm.
-[ "$release" = bookworm ] || to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb'
+to_0_7_0='apt install /mnt/0.7.0/evensong_*.deb /mnt/0.7.0/libevensong_*.deb'
 
 # is_intact NODE: checks that no package is half installed or lacks a file, and that no temporary file is left
 is_intact() {
@@ -34,7 +32,7 @@ is_intact() {
 		packages=$(dpkg-query -Wf "\${db:Status-Status} \${Package}\n" "*evensong*" "corosync*" "libcpg4" | sed -n "s/^installed //p")
 		fails grep -v " c /etc/" <(dpkg --verify $packages)
 		fails ls /usr/sbin/policy-rc.d*
-		test -z "$(dpkg-divert --list "/etc/*" | grep -v corosync-notifyd; find /etc /var/lib -name "*.distrib" -o -name "evensong.dpkg*")"'
+		test -z "$(dpkg-divert --list "/etc/*"; find /etc /var/lib -name "*.distrib" -o -name "evensong.dpkg*")"'
 }
 
 # is_back NODE: checks that corosync's own files and libraries are restored after evensong was removed

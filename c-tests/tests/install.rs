@@ -229,14 +229,13 @@ fn settings_and_replaced_files_survive_install_and_uninstall() {
 }
 
 #[test]
-fn a_unit_enabled_by_0_1_0_stays_enabled_and_reverts_to_corosync_on_uninstall() {
+fn an_enabled_unit_reverts_to_corosync_on_uninstall() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (root, links) = (dir.path(), dir.path().join("etc/systemd/system"));
     write(root, "lib/systemd/system/corosync.service", "theirs");
-    for name in ["corosync.service", "multi-user.target.wants/evensongd.service"] {
-        symlink("/usr/local/lib/systemd/system/evensongd.service", prepared(&links, name)).expect("a link");
-    }
-    let enabled = [links.join("multi-user.target.wants/corosync.service")];
+    make_with("install", root, &[]);
+    let enabled = [prepared(&links, "multi-user.target.wants/corosync.service")];
+    symlink("/usr/local/lib/systemd/system/corosync.service", &enabled[0]).expect("a link");
     for (target, prefix) in [("install", "/usr/local"), ("uninstall", "/")] {
         make_with(target, root, &[]);
         assert_eq!(files(&links), enabled, "{target}");
@@ -244,6 +243,17 @@ fn a_unit_enabled_by_0_1_0_stays_enabled_and_reverts_to_corosync_on_uninstall() 
             enabled[0].read_link().expect("a link"),
             Path::new(prefix).join("lib/systemd/system/corosync.service")
         );
+    }
+}
+
+#[test]
+fn an_installation_of_release_0_1_0_is_refused_and_left_alone() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let unit = [write(dir.path(), "usr/local/lib/systemd/system/evensongd.service", "[Unit]")];
+    for target in ["install", "uninstall"] {
+        let refused = try_make(target, dir.path(), &[]);
+        assert!(!refused.status.success() && text(&refused.stderr).contains("upgrade to 0.7.0 first"), "{refused:?}");
+        assert_eq!(files(dir.path()), unit);
     }
 }
 

@@ -120,6 +120,26 @@ fn the_preinst_searches_once_and_renames_what_others_own() {
     assert_eq!(Vec::from_iter(output.lines()), expected);
 }
 
+/// The script of the daemon's package has the check as its first command, and is run only as far as a refusal.
+#[test]
+fn every_package_refuses_an_upgrade_from_a_release_before_0_7_0() {
+    let run = |package: &str, arguments: &str| {
+        let preinst = read(&format!("debian/{package}.preinst"));
+        let preinst = preinst.replace("#CHECK_UPGRADE#", &read("debian/check-upgrade.sh")).replace("#SHARED#", "exit");
+        shell(&format!("preinst() (\n{preinst}\n)\npreinst {arguments} 2>&1 && echo passes || echo fails"))
+    };
+    for package in ["evensong", "libevensong", "libevensong-legacy", "libevensong-dev"] {
+        for version in ["0.1.0+git.8b19d55", "0.6.0"] {
+            let output = run(package, &format!("upgrade {version}"));
+            assert!(output.contains("upgrade to 0.7.0 first") && output.ends_with("fails\n"), "{package}: {output}");
+        }
+        // The second version is that of a package which has been removed, but not purged.
+        for arguments in ["install", "install 0.6.0", "upgrade 0.7.0", "upgrade 0.7.0+git1", "upgrade 0.10.0"] {
+            assert_eq!(run(package, arguments), "passes\n", "{package} {arguments}");
+        }
+    }
+}
+
 #[test]
 fn active_proxmox_ha_prevents_the_removal_but_not_an_upgrade() {
     let shared = read("debian/shared.sh") + "has_systemd() { false; }";

@@ -1,5 +1,5 @@
 # Follows docs/operating/SWITCHING.md on an encrypted three-node pcs cluster that runs a resource. Also tests reboots, the
-# upgrade from evensong 0.2.0, switching back to corosync, and the maintenance mode of docs/operating/UPGRADING.md.
+# upgrade from evensong 0.7.0, switching back to corosync, and the maintenance mode of docs/operating/UPGRADING.md.
 
 nodes=(node1 node2 node3)
 
@@ -41,7 +41,7 @@ maintain() {
 	done
 }
 
-switch_to_0_2_0() { maintain "$1" evensong on "$1" "pcs cluster stop; apt purge evensong libevensong; $to_0_2_0; pcs cluster start"; }
+switch_to_0_7_0() { maintain "$1" evensong on "$1" "pcs cluster stop; $to_0_7_0; pcs cluster start"; }
 runs_this_build() { on "$1" 'evensong status --json | grep "$(evensong --version | cut -d " " -f 2)"'; }
 
 step 'pcs cluster setup on corosync'
@@ -105,11 +105,11 @@ for node in "${nodes[@]}"; do
 done
 
 for node in node1 node2; do
-	step "switch $node to 0.2.0, and upgrade it"
-	switch_to_0_2_0 "$node"
+	step "switch $node to 0.7.0, and upgrade it"
+	switch_to_0_7_0 "$node"
 	upgrade=$(manual UPGRADING 'Upgrade a node')
-	# On node2, upgrade after purging corosync and while the daemons run. The installation must not restart them.
-	[ "$node" = node1 ] || upgrade='apt purge corosync corosync-notifyd; pids=$(pidof corosync pacemakerd)
+	# On node2, upgrade while the daemons run. The installation must not restart them.
+	[ "$node" = node1 ] || upgrade='pids=$(pidof corosync pacemakerd)
 		'"$to_evensong"'; test "$(pidof corosync pacemakerd)" = "$pids"; pcs cluster stop; pcs cluster start'
 	maintain "$node" evensong on "$node" "$upgrade"
 	is_intact "$node"
@@ -119,14 +119,12 @@ done
 step 'reboot an upgraded node, and go back from both'
 maintain node2 evensong restart_container node2
 maintain node2 corosync on node2 "$(manual SWITCHING 'Go back')"
-# This is the command that the manual of 0.2.0 gives.
-maintain node1 corosync on node1 'pcs cluster stop
-	apt install -o Dpkg::Options::=--force-confold corosync corosync-notifyd evensong- libevensong-; pcs cluster start'
+maintain node1 corosync on node1 "$(manual SWITCHING 'Go back')"
 is_back node1
 is_back node2
 
-step 'in maintenance mode, switch two nodes, and upgrade the one with the resource from 0.2.0'
-switch_to_0_2_0 node3
+step 'in maintenance mode, switch two nodes, and upgrade the one with the resource from 0.7.0'
+switch_to_0_7_0 node3
 on node1 'crm_resource --resource service --move --node node3; crm_resource --wait
 	crm_resource --resource service --clear; crm_resource --wait'
 eventually on node1 'crm_resource --resource service --locate | grep node3'

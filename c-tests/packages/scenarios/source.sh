@@ -1,4 +1,4 @@
-# Tests `make install`: on a host without corosync, next to Debian's corosync, and over the unit of evensong 0.1.0.
+# Tests `make install`: on a host without corosync, next to Debian's corosync, and over a running installation.
 
 step 'without corosync; evsbench and the C examples'
 create node1 base
@@ -27,14 +27,9 @@ eventually on node1 'pcs status | grep "Online:.*node1"'
 on node1 'pcs quorum status; pcs cluster enable; pcs cluster disable; pcs cluster enable
 	pcs cluster stop --force; fails pgrep -x corosync'
 
-step 'over the running unit of 0.1.0'
-on node1 'cd /mnt/clone; units=/usr/local/lib/systemd/system
-	systemctl disable corosync; rm $units/{corosync,evensongd}.service
-	git show 51d5887:dist/evensongd.service.in | sed s,@SBINDIR@,/usr/local/sbin, >$units/evensongd.service
-	systemctl daemon-reload; systemctl start evensongd
-	make install 2>&1 | grep "running but not enabled"
-	systemctl stop evensongd; systemctl enable --now evensongd
-	pid=$(pidof evensongd)
+step 'over a running installation'
+on node1 'cd /mnt/clone; systemctl enable --now evensongd
+	pid=$(pidof corosync)
 	make install
 	test "$(systemctl show -P MainPID corosync) $(systemctl is-enabled corosync)" = "$pid enabled"
 	systemctl is-active corosync; systemctl restart evensongd'

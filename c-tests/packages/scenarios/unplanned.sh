@@ -44,32 +44,35 @@ step 'the daemon alone'
 on node1 'apt purge "libevensong*"; apt install /mnt/evensong_*.deb; systemctl start pacemaker'
 is_online evensong
 
-step 'an upgrade from 0.2.0 with dpkg -i'
-on node1 "apt purge evensong; $to_0_2_0; systemctl start pacemaker"
+step 'an upgrade from 0.7.0 with dpkg -i'
+on node1 "apt purge evensong; $to_0_7_0; systemctl start pacemaker"
 is_online evensong
 on node1 'pids=$(pidof corosync pacemakerd)
-	fails dpkg -i /mnt/evensong_*.deb /mnt/libevensong_*.deb
-	systemctl daemon-reload; systemctl cat corosync | grep Evensong
-	mkdir -p /run/no-mirror; fails apt --fix-broken install -o Dir::Etc::sourcelist=/dev/null -o Dir::State::lists=/run/no-mirror
-	apt --fix-broken install; apt purge "~c"; ls /etc/default/corosync-notifyd
-	test "$(pidof corosync pacemakerd)" = "$pids"; systemctl restart corosync'
+	dpkg -i /mnt/evensong_*.deb /mnt/libevensong_*.deb
+	test "$(pidof corosync pacemakerd)" = "$pids"; corosync-quorumtool; systemctl restart corosync'
 is_intact node1
 is_online evensong
 
-step 'an upgrade from 0.2.0 of only one package, and then of the other'
+step 'a downgrade to 0.7.0, and an upgrade of only one package and then of the other'
 for order in 'evensong libevensong' 'libevensong evensong'; do
-	on node1 "apt purge evensong libevensong; $to_0_2_0
+	on node1 "dpkg -i /mnt/0.7.0/evensong_*.deb /mnt/0.7.0/libevensong_*.deb
 		for package in $order; do apt install /mnt/\${package}_*.deb; dpkg -l pacemaker | grep ^ii; done"
 	is_intact node1
 done
 
-step 'downgrades to 0.2.0 with dpkg -i, after a complete and an incomplete upgrade'
-on node1 'apt remove libevensong; dpkg -i /mnt/0.2.0/evensong_*.deb
-	fails dpkg -i /mnt/evensong_*.deb; dpkg -i /mnt/0.2.0/evensong_*.deb
-	test -z "$(dpkg --verify evensong; dpkg-divert --list "/usr/*corosync*")"; fails ls /usr/sbin/policy-rc.d
-	apt install -o Dpkg::Options::=--force-confold corosync'
-is_back node1
-on node1 "$to_evensong; systemctl start pacemaker"
+# The packages of 0.7.0 stand in for those of 0.6.0, because the refusal depends only on the version.
+step 'an upgrade from 0.6.0 is refused, and succeeds through 0.7.0'
+on node1 'for package in evensong libevensong; do
+		dpkg-deb --raw-extract /mnt/0.7.0/${package}_*.deb /tmp/$package
+		sed -i "s/^Version: .*/Version: 0.6.0/" /tmp/$package/DEBIAN/control
+		dpkg-deb -Znone --build /tmp/$package /tmp/$package.deb
+	done
+	dpkg -i /tmp/evensong.deb /tmp/libevensong.deb
+	fails dpkg -i /mnt/evensong_*.deb /mnt/libevensong_*.deb 2>/run/refusal; grep "upgrade to 0.7.0 first" /run/refusal
+	test "$(dpkg-query -Wf "\${Version} " evensong libevensong)" = "0.6.0 0.6.0 "'
+is_intact node1
+on node1 "$to_0_7_0; $to_evensong; systemctl restart corosync"
+is_intact node1
 is_online evensong
 
 step 'apt autoremove after the way back'

@@ -8,7 +8,7 @@ use crate::plan::{files_below, read, Item, Place, Source};
 
 /// The daemon's unit.
 pub const UNIT: &str = "corosync.service";
-/// Its name in release 0.1.0.
+/// Its other name.
 pub const UNIT_ALIAS: &str = "evensongd.service";
 /// Below the data directory: the templates of the files in `/etc`.
 pub const DEFAULTS: &str = "evensong/etc";

@@ -11,8 +11,8 @@ use crate::{defaults, foreign, put, units, Directories};
 
 const STOP_FIRST: &str = "stop this node first (pcs cluster stop, or systemctl stop corosync)";
 
-/// Installs the items. It refuses if a package owns one of their paths, if corosync is running, or if systemd would
-/// lose track of the running daemon of release 0.1.0.
+/// Installs the items. It refuses if a package owns one of their paths, if corosync is running, or if release 0.1.0
+/// is installed.
 pub fn install(items: &[Item], directories: &Directories) -> Result<put::Report, String> {
     if is_live(directories) {
         if let Some(pid) = find_process(|program| program.ends_with("corosync")) {
@@ -20,14 +20,8 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<put::Report,
                 "corosync is running (pid {pid}), and evensong's libraries cannot connect to it: {STOP_FIRST}"
             ));
         }
-        if units::is_alias_running_alone() {
-            return Err(
-                "evensongd.service of release 0.1.0 is running but not enabled, so systemd would lose track of it: \
-                        run systemctl stop evensongd first"
-                    .to_owned(),
-            );
-        }
     }
+    units::refuse_first_release(directories)?;
     let before = put::installed_files(directories);
     let paths = items.iter().map(|item| put::place(directories, item.place).join(&item.name));
     let existing: BTreeSet<_> =
@@ -43,9 +37,6 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<put::Report,
     let report = put::install(items, directories)?;
     // Where the upgrade has removed a file, put back the foreign file that it once replaced.
     before.iter().try_for_each(|path| foreign::restore(path, directories))?;
-    if !directories.lib32 {
-        units::migrate(directories)?;
-    }
     // Only warn, because the owner of the prefix may not be allowed to write to `/etc`.
     defaults::install(directories, &unmodified).unwrap_or_else(warn);
     reload(directories);
@@ -58,6 +49,7 @@ pub fn uninstall(directories: &Directories) -> Result<usize, String> {
     if let Some(pid) = daemon.canonicalize().ok().and_then(|daemon| find_process(|program| program == daemon)) {
         return Err(format!("{} is running (pid {pid}): {STOP_FIRST}", daemon.display()));
     }
+    units::refuse_first_release(directories)?;
     let files = put::installed_files(directories);
     let owners = foreign::owners(&files, directories);
     let unmodified = defaults::unmodified(directories)?;

@@ -2,9 +2,8 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use crate::dist::{UNIT, UNIT_ALIAS};
+use crate::dist::UNIT_ALIAS;
 use crate::plan::Place;
 use crate::{put, Directories};
 
@@ -41,29 +40,11 @@ fn links(directories: &Directories) -> Vec<Link> {
     entries(&top).flat_map(|path| entries(&path).chain([path])).filter_map(link).collect()
 }
 
-/// Whether `evensongd.service` runs as a separate unit. The installation makes it an alias of `corosync.service`, and
-/// when `systemctl daemon-reload` merges two units, systemd may keep the state of either. It could thus lose track of
-/// the running daemon.
-pub fn is_alias_running_alone() -> bool {
-    let query = |unit| Command::new("systemctl").args(["is-active", unit]).output();
-    let is_active = |unit| query(unit).is_ok_and(|output| output.status.success());
-    is_active(UNIT_ALIAS) && !is_active(UNIT)
-}
-
-/// Converts the links that were made for release 0.1.0. There, `evensongd.service` was the unit and `corosync.service`
-/// its alias. Now it is the other way round, so the old links would form a loop.
-pub fn migrate(directories: &Directories) -> Result<(), String> {
-    let units = put::place(directories, Place::Unit);
-    let unit = units.join(UNIT);
-    for link in links(directories).iter().filter(|link| link.target.ends_with(UNIT_ALIAS)) {
-        put::remove(&link.path)?;
-        let needs_link = !SEARCH_PATH.iter().any(|path| units == Path::new(path));
-        if link.is_dependency || needs_link {
-            put::link_over(&link.path.with_file_name(UNIT), &unit.to_string_lossy())?;
-        }
-        if !link.is_dependency && !link.path.ends_with(UNIT) {
-            put::link_over(&link.path, UNIT)?;
-        }
+/// Refuses to change an installation of release 0.1.0. There, the alias was the unit, so its links would form a loop.
+pub fn refuse_first_release(directories: &Directories) -> Result<(), String> {
+    let alias = put::on_disk(directories, &put::place(directories, Place::Unit).join(UNIT_ALIAS));
+    if alias.symlink_metadata().is_ok_and(|data| data.is_file()) {
+        return Err(format!("{} is the unit of evensong 0.1.0: upgrade to 0.7.0 first", alias.display()));
     }
     Ok(())
 }
@@ -73,10 +54,13 @@ pub fn migrate(directories: &Directories) -> Result<(), String> {
 pub fn hand_back(directories: &Directories, was_installed: impl Fn(&Path) -> bool) -> Result<(), String> {
     let exists = |path: &PathBuf| put::on_disk(directories, path).symlink_metadata().is_ok_and(|data| data.is_file());
     for link in links(directories).iter().filter(|link| was_installed(&link.target) && !exists(&link.target)) {
-        let name = link.target.file_name().filter(|name| *name != UNIT_ALIAS).unwrap_or(UNIT.as_ref());
         put::remove(&link.path)?;
+        if !link.is_dependency {
+            continue;
+        }
+        let Some(name) = link.target.file_name() else { continue };
         let successor = SEARCH_PATH.iter().map(|path| Path::new(path).join(name)).find(exists);
-        if let Some(successor) = successor.filter(|_| link.is_dependency) {
+        if let Some(successor) = successor {
             put::link_over(&link.path.with_file_name(name), &successor.to_string_lossy())?;
         }
     }
