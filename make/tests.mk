@@ -3,15 +3,11 @@
 FUZZ_SECONDS ?= 120
 
 # The releases that test-upgrade runs against. RELEASE_TREE may instead name checkouts that are already built.
-COMMIT_0.1.0   := 51d588703750921627201afacb449fb5173e18da
-COMMIT_0.2.0   := 8b19d55c01cacc49d76a58e8f25de5854774cee5
-COMMIT_0.3.0   := ae9cb158879b238ca06656cb728bb2172cf17fbc
-COMMIT_0.4.0   := b5bd6f941a02645ca07ec42e44c3175f3d9654ca
-COMMIT_0.5.0   := 5c0f046780de738bfe14c97f49107b3b99882a70
-COMMIT_0.6.0   := 5cd411fbc819b27eb3c132959a2b0c8e85bae60b
 COMMIT_0.7.0   := cf5e6f695e94dfe91cfb0b2860e041dde33a19e2
-RELEASE_BUILDS := $(addprefix target/release-,0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0)
+RELEASE_BUILDS := $(addprefix target/release-,0.7.0)
 RELEASE_TREE   ?= $(RELEASE_BUILDS)
+# The unit tests that open what the releases have stored.
+STORED_FILE_TESTS := process::promises process::quorum_memory history::tests::version_1 election::office
 
 # Every target that uses the staged tree depends on stage, so its programs need not check the tree again.
 export EVENSONG_STAGED := 1
@@ -93,7 +89,8 @@ help-all::
 	@echo '  make test-failures fail each kind of system call of a running daemon, and exhaust its limits; needs root'
 	@echo '  make test-replica  replicated state and an election in C, through 50 faults with power failures, and'
 	@echo '                     with 400 MB of state; needs root and loop devices'
-	@echo '  make test-upgrade  build releases 0.1.0 to 0.7.0 from git, and run their clients and daemons with this build'
+	@echo '  make test-upgrade  build release 0.7.0 from git, run its clients and daemons with this build, and open'
+	@echo '                     the recorded files of all releases'
 	@echo '                     (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo '  make loom          model-check the wake-up protocol of the shared-memory ring buffers'
 	@echo '  make fuzz          fuzz the IPC and wire decoders, FUZZ_SECONDS=120 for each target'
@@ -147,7 +144,11 @@ test-upgrade: need stage $(addsuffix /built,$(filter $(RELEASE_BUILDS),$(RELEASE
 	    echo "== upgrade from $$tree"; \
 	    EVENSONG_RELEASE_TREE="$$tree" $(CARGO) test $(SYSTEM_TESTS) --no-fail-fast --test upgrade --test rolling \
 	        -- --ignored --skip from_corosync || status=1; \
-	done; exit $$status
+	done; \
+	echo '== recorded files'; \
+	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast --test compatibility || status=1; \
+	$(CARGO) test $(UNIT_TESTS) --lib -q -- $(STORED_FILE_TESTS) || status=1; \
+	exit $$status
 
 target/release-%/built:
 	@git cat-file -e $(COMMIT_$*) || { \

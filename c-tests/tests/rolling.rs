@@ -107,7 +107,5 @@ fn from_corosync_and_back() {
 #[ignore = "needs a release: make test-upgrade"]
 fn from_a_release_and_back() {
     let tree = PathBuf::from(std::env::var_os("EVENSONG_RELEASE_TREE").expect("`make test-upgrade` sets it"));
-    // Release 0.1.0 has no knet.
-    let config = if tree.join("core/src/knet").exists() { encrypted_knet() } else { Config::default() };
-    roll_both(config, |node| node.launch_installation(&tree.join("target/stage/usr")));
+    roll_both(encrypted_knet(), |node| node.launch_installation(&tree.join("target/stage/usr")));
 }

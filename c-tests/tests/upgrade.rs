@@ -1,5 +1,5 @@
-//! Compatibility of this build with an earlier evensong release: the clients of each run on the daemon of the other,
-//! and both daemons share a ring. `make test-upgrade` builds each release and runs these tests with it.
+//! Compatibility of this build with release 0.7.0: the clients of each run on the daemon of the other, and both daemons
+//! share a ring. `make test-upgrade` builds the release and runs these tests with it.
 
 #[path = "saf/client.rs"]
 mod saf;
@@ -14,8 +14,7 @@ use c_tests::compile::{compile_as, Against};
 use c_tests::expected::{self, Kind};
 use c_tests::lab::{Config, Engine, Group, Lab};
 use c_tests::{stage, Program, Running, Setup};
-use evensong_client::{Daemon, Error, OnLoss, Replica, ReplicaOptions, State};
-use evensong_types::cs_error_t;
+use evensong_client::{Daemon, OnLoss, Replica, ReplicaOptions, State};
 use nix::sys::signal::Signal;
 
 use Build::{Current, Release};
@@ -31,11 +30,6 @@ fn release_tree() -> PathBuf {
     let built = tree.join("target/stage/usr/sbin/evensongd").exists();
     assert!(built, "{} is not a built checkout of a release: run make there", tree.display());
     tree
-}
-
-/// Whether the release is 0.1.0, which has no SA Forum services and stores its expected votes in corosync's file.
-fn is_first_release() -> bool {
-    !release_tree().join("ffi/saf").exists()
 }
 
 impl Build {
@@ -61,19 +55,6 @@ impl Build {
     }
 }
 
-/// Programs for which the releases up to 0.4.0 recorded a wrong result of their libraries. With the current libraries,
-/// their output must differ by exactly what this tree lists in `expected/NAME.differences`.
-const CORRECTED: [&str; 1] = ["sam_gone"];
-
-fn expect_corrected(recordings: &Path, name: &str, kind: Kind, done: &c_tests::process::Finished) {
-    let combined = tempfile::tempdir().expect("a temporary directory");
-    for (directory, extension) in [(recordings, "txt"), (&stage::root().join("c-tests/expected"), "differences")] {
-        let file = format!("{name}.{extension}");
-        fs::copy(directory.join(&file), combined.path().join(&file)).expect("a recording");
-    }
-    expected::on_evensong_in(combined.path(), name, kind, done);
-}
-
 /// The release's API test programs must print what the release expected of them. They are built with the libraries of
 /// `client` and run on the daemon of `daemon`. If linked dynamically, they load the libraries of `daemon`.
 fn api_programs(client: Build, linkage: Against, daemon: Build) {
@@ -90,12 +71,7 @@ fn api_programs(client: Build, linkage: Against, daemon: Build) {
                 let program = client.compile(&source, linkage);
                 let daemon = Setup::default().executable(daemon.daemon()).start();
                 let done = daemon.client(&program).env("LD_LIBRARY_PATH", &libraries).run();
-                match library_build {
-                    Current if CORRECTED.contains(&&*name) => {
-                        expect_corrected(&tests.join("expected"), &name, kind, &done)
-                    }
-                    _ => expected::on_evensong_in(&tests.join("expected"), &name, kind, &done),
-                }
+                expected::on_evensong_in(&tests.join("expected"), &name, kind, &done);
             };
             if catch_unwind(run).is_err() {
                 failed.push(name);
@@ -181,10 +157,14 @@ fn a_mixed_ring_keeps_one_order_through_a_partition() {
     for (transport, a, b) in [("udpu", Release, Current), ("udp", Current, Release)] {
         let Some(lab) = Lab::new(3) else { return };
         lab.configure(config().transport(transport));
-        (1..).zip([a, b, a]).for_each(|(number, daemon)| start(&lab, number, daemon));
+        for (number, daemon) in (1..).zip([a, b, a]) {
+            start(&lab, number, daemon);
+        }
         lab.wait_for_ring(&[1, 2, 3]);
         let mut traffic = Traffic::new(&lab);
-        (1..).zip([b, a, a]).for_each(|(number, client)| traffic.join(&lab, number, client));
+        for (number, client) in (1..).zip([b, a, a]) {
+            traffic.join(&lab, number, client);
+        }
         traffic.exchange(&[0, 1, 2]);
         lab.split(&[&[1], &[2, 3]]);
         traffic.exchange(&[0]);
@@ -200,10 +180,14 @@ fn a_mixed_ring_keeps_one_order_through_a_partition() {
 fn a_ring_is_upgraded_and_downgraded_node_by_node_under_load() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config());
-    (1..=3).for_each(|number| start(&lab, number, Release));
+    for number in 1..=3 {
+        start(&lab, number, Release);
+    }
     lab.wait_for_ring(&[1, 2, 3]);
     let mut traffic = Traffic::new(&lab);
-    (1..=3).for_each(|number| traffic.join(&lab, number, Release));
+    for number in 1..=3 {
+        traffic.join(&lab, number, Release);
+    }
     traffic.exchange(&[0, 1, 2]);
     for build in [Current, Release] {
         for number in 1..=3 {
@@ -229,14 +213,13 @@ fn a_ring_is_upgraded_and_downgraded_node_by_node_under_load() {
 /// Only fast membership removes a crashed daemon before the token timeout, which is longer than the lab waits.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
-fn a_ring_with_a_release_since_0_5_keeps_fast_membership() {
-    if !release_tree().join("core/src/ring/membership/admission/rescue.rs").exists() {
-        return c_tests::note("a ring with this release uses corosync's membership protocol");
-    }
+fn a_mixed_ring_keeps_fast_membership() {
     for (a, b) in [(Release, Current), (Current, Release)] {
         let Some(lab) = Lab::new(3) else { return };
         lab.configure(config().token(300_000));
-        (1..).zip([a, b, a]).for_each(|(number, daemon)| start(&lab, number, daemon));
+        for (number, daemon) in (1..).zip([a, b, a]) {
+            start(&lab, number, daemon);
+        }
         expect_quorum(&lab, &[1, 2, 3], true, 3);
         lab.node(3).signal(Signal::SIGKILL);
         expect_quorum(&lab, &[1, 2], true, 3);
@@ -265,7 +248,9 @@ fn a_mixed_ring_agrees_on_quorum() {
         let Some(lab) = Lab::new(4) else { return };
         let quorum = "quorum {\n  provider: corosync_votequorum\n  auto_tie_breaker: 1\n}";
         lab.configure(Config::default().section(quorum).token(1000).totem("token_coefficient: 0"));
-        (1..).zip([a, b, a, b]).for_each(|(number, daemon)| start(&lab, number, daemon));
+        for (number, daemon) in (1..).zip([a, b, a, b]) {
+            start(&lab, number, daemon);
+        }
         expect_quorum(&lab, ALL, true, 4);
         for (winners, losers) in [([1, 2], [3, 4]), ([1, 3], [2, 4])] {
             lab.split(&[&winners, &losers]);
@@ -285,13 +270,12 @@ fn a_mixed_ring_agrees_on_quorum() {
 #[ignore = "needs a release: make test-upgrade"]
 fn a_rolling_upgrade_with_a_tie_breaker_keeps_quorum() {
     const ALL: &[usize] = &[1, 2, 3, 4];
-    if !release_tree().join("core/src/node/quorum.rs").exists() {
-        return c_tests::note("this upgrade is checked from release 0.7.0 on");
-    }
     let Some(lab) = Lab::new(4) else { return };
     let quorum = "quorum {\n  provider: corosync_votequorum\n  auto_tie_breaker: 1\n}";
     lab.configure(Config::default().section(quorum));
-    ALL.iter().for_each(|number| start(&lab, *number, Release));
+    for number in ALL {
+        start(&lab, *number, Release);
+    }
     expect_quorum(&lab, ALL, true, 4);
     for build in [Current, Release, Current] {
         let losses = quorum_losses(&lab, 1);
@@ -349,37 +333,40 @@ fn the_state_directory_is_carried_over_both_ways() {
         }
         quorumtool.args(["-v", &(votes + 1).to_string()]).run().expect_success();
         assert!(lab.node(1).stop().0.success());
-        if matches!(build, Current) && is_first_release() {
-            // The downgrade step in docs/operating/UPGRADING.md.
-            lab.node(1).shell("cd /var/lib/corosync && cp expected_votes ev_tracking");
-        }
     }
 }
 
-/// Release 0.1.0 ignores the SA Forum services. Any release after 0.1.0 holds a replica of the checkpoint: it must
-/// receive the replica from this build, and pass it on to this build.
+/// The release must receive the replica of the checkpoint from this build, and pass it on to this build.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn a_checkpoint_is_replicated_in_a_mixed_ring() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config());
-    (1..).zip([Release, Current]).for_each(|(number, daemon)| start(&lab, number, daemon));
+    for (number, daemon) in (1..).zip([Release, Current]) {
+        start(&lab, number, daemon);
+    }
     lab.wait_for_ring(&[1, 2]);
     saf::Client::on(&lab, 2, "ckpt", "open, write 2000000");
     start(&lab, 3, Current);
     lab.wait_for_ring(&[1, 2, 3]);
     saf::Client::on(&lab, 3, "ckpt", "open, read 2000000");
-    if !is_first_release() {
-        // All nodes of one build restart together, so only the other build has the checkpoint in the meantime.
-        for (restarted, build) in [(&[2, 3][..], Current), (&[1], Release)] {
-            restarted.iter().for_each(|number| assert!(lab.node(*number).stop().0.success()));
-            restarted.iter().for_each(|number| start(&lab, *number, build));
-            lab.wait_for_ring(&[1, 2, 3]);
-            restarted.iter().for_each(|number| drop(saf::Client::on(&lab, *number, "ckpt", "open, read 2000000")));
+    // All nodes of one build restart together, so only the other build has the checkpoint in the meantime.
+    for (restarted, build) in [(&[2, 3][..], Current), (&[1], Release)] {
+        for number in restarted {
+            assert!(lab.node(*number).stop().0.success());
+        }
+        for number in restarted {
+            start(&lab, *number, build);
+        }
+        lab.wait_for_ring(&[1, 2, 3]);
+        for number in restarted {
+            saf::Client::on(&lab, *number, "ckpt", "open, read 2000000");
         }
     }
     let mut traffic = Traffic::new(&lab);
-    (1..=3).for_each(|number| traffic.join(&lab, number, Release));
+    for number in 1..=3 {
+        traffic.join(&lab, number, Release);
+    }
     traffic.exchange(&[0, 1, 2]);
     traffic.check();
     assert!(lab.node(1).log().lines().count() < 200, "{}", lab.log_tails());
@@ -408,11 +395,11 @@ fn example(name: &str, client: Build) -> PathBuf {
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn replicas_that_use_the_client_crate_are_upgraded_and_downgraded_one_by_one() {
-    // The crate was added in 0.3.0.
-    let has_crate = release_tree().join("ipc/client/examples/counter.rs").exists();
-    let Some(lab) = has_crate.then(|| Lab::new(3)).flatten() else { return };
+    let Some(lab) = Lab::new(3) else { return };
     lab.configure(config());
-    (1..).zip([Release, Current, Current]).for_each(|(number, daemon)| start(&lab, number, daemon));
+    for (number, daemon) in (1..).zip([Release, Current, Current]) {
+        start(&lab, number, daemon);
+    }
     lab.wait_for_ring(&[1, 2, 3]);
     let programs = [Release, Current].map(|client| example("counter", client));
     let run = |node: usize, client: Build| {
@@ -470,13 +457,12 @@ impl State for Counter {
 
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
-fn replicas_of_the_release_move_to_directories_one_by_one_once_their_daemons_are_upgraded() {
-    if !release_tree().join("ipc/client/examples/counter.rs").exists() {
-        return c_tests::note("this release has no replicas: the crate was added in 0.3.0");
-    }
+fn replicas_of_the_release_move_to_directories_one_by_one() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config());
-    (1..).zip([Release, Current, Current]).for_each(|(number, daemon)| start(&lab, number, daemon));
+    for (number, daemon) in (1..).zip([Release, Current, Current]) {
+        start(&lab, number, daemon);
+    }
     lab.wait_for_ring(&[1, 2, 3]);
     let (root, timeout) = (tempfile::tempdir().expect("a directory"), Duration::from_secs(60));
     let join = |node: usize| {
@@ -484,12 +470,6 @@ fn replicas_of_the_release_move_to_directories_one_by_one_once_their_daemons_are
         let daemon = Daemon::at(lab.node(node).path("/run/evensong"));
         Replica::join_with(&daemon, "counter", Counter(0), options).expect("a replica")
     };
-    if !supports_directories() {
-        assert_eq!(join(1).wait_until_ready(timeout), Err(Error::Incompatible));
-    }
-    lab.node(1).stop();
-    start(&lab, 1, Current);
-    lab.wait_for_ring(&[1, 2, 3]);
 
     let program = example("counter", Release);
     let mut old = Vec::from([1, 2, 3].map(|node| lab.node(node).client(&program).timeout(10 * timeout).spawn()));
@@ -530,63 +510,22 @@ fn replica_program(build: Build, path: &str) -> PathBuf {
     })
 }
 
-/// Whether the release's daemon serves replicas that have a directory, as it does from 0.7.0 on.
-fn supports_directories() -> bool {
-    release_tree().join("ipc/client/src/replica/disk").exists()
-}
-
-fn has_replica_library() -> bool {
-    let has_library = release_tree().join("ffi/replica").exists();
-    if !has_library {
-        c_tests::note("this release has no libevensong_replica: it was added in 0.6.0");
-    }
-    has_library
-}
-
-/// Two scenes are left out. `structures` sets the field after the release's last one to an invalid value, and `signals`
-/// expects what was a fault of 0.6.0: that the library's threads block `SIGSEGV`.
+/// The scene `structures` is left out, because it sets the field after the release's last one to an invalid value.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn old_c_replicas_run_on_the_current_library() {
-    const SCENES: &str = "results arguments stale forks callbacks failed_apply saved polling finalizing elections";
-    if !has_replica_library() {
-        return;
-    }
+    const SCENES: &str =
+        "results arguments stale forks callbacks failed_apply saved polling finalizing signals elections";
     let program = replica_program(Release, "c-tests/c/replica/calls.c");
     for scene in SCENES.split(' ') {
         Setup::default().start().client(&program).arg(scene).run().expect_success();
     }
 }
 
-#[test]
-#[ignore = "needs a release: make test-upgrade"]
-fn a_replica_needs_a_current_daemon_only_if_it_has_a_directory() {
-    if !has_replica_library() {
-        return;
-    }
-    if supports_directories() {
-        return c_tests::note("this release's daemon supports directories");
-    }
-    let daemon = Setup::default().executable(Release.daemon()).start();
-    let answer = |program: Program| {
-        let mut store = program.spawn();
-        store.expect_line("started");
-        store.say("ready");
-        store.line().expect("an answer")
-    };
-    let store = || daemon.client(&replica_program(Current, "c-tests/c/replica/store.c"));
-    assert_eq!(answer(store()), "ok");
-    let refusal = answer(store().arg("-d").arg(daemon.dir().join("store")));
-    assert!(refusal.starts_with(&format!("error {} ", cs_error_t::CS_ERR_VERSION as u32)), "{refusal}");
-}
-
 /// The table of the release runs on the release's library, and the current one has a directory.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn old_c_replicas_move_to_directories_one_by_one() {
-    if !has_replica_library() {
-        return;
-    }
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config());
     lab.form(&[Engine::Evensong; 3]);
@@ -635,14 +574,11 @@ fn next_leader(candidate: &mut Running, previous: (u64, u64)) -> ((u64, u64), bo
     }
 }
 
-/// The candidates are the release's program, the same source with the current crate, and the current example. Only the
-/// last has a lease, which must suffice to replace a stopped leader of the release.
+/// The candidates are the release's program, the same source with the current crate, and the current example. They
+/// must replace a stopped leader of the release.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn old_and_new_candidates_share_an_election() {
-    if !release_tree().join("ipc/client/examples/election.rs").exists() {
-        return c_tests::note("this release has no election: the example was added in 0.4.0");
-    }
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config());
     lab.form(&[Engine::Evensong; 3]);

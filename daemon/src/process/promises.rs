@@ -252,6 +252,19 @@ mod tests {
     }
 
     #[test]
+    fn the_record_of_releases_0_5_0_to_0_7_0_opens() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let boot = boot_id().expect("procfs");
+        let since = format!(r#"{{"secs":{},"nanos":0}}"#, time_since_boot().as_secs());
+        for since in [since.as_str(), "null"] {
+            let json = format!(r#"{{"boot":"{boot}","since":{since},"promises":[[2,600000000000],[3,600000000000]]}}"#);
+            let text = format!("{:08x} {json}\n   ", crc32fast::hash(json.as_bytes()));
+            std::fs::write(dir.path().join(FILE), text).expect("it is writable");
+            assert_eq!(holders(start(dir.path()).1), [2, 3]);
+        }
+    }
+
+    #[test]
     fn the_record_of_release_0_4_0_opens() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let read = |ring_seq: u64, holders: &str| {
