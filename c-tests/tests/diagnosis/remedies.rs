@@ -2,12 +2,14 @@
 //! Each names the test that follows it. The hints for mistakes in a file are followed in the daemon's own tests
 //! (`config/tests/hints.rs` and `warnings.rs`).
 //!
-//! Two checks keep the list true. The test here finds the remedies in the source, and fails for one that is not listed.
+//! Two checks keep the list true. The test here fails for a variant of `Remedy` or `DataPath` that is not listed.
 //! And a row of `faults.rs` or a case fails unless it has been shown each remedy that names it.
 
 use std::collections::BTreeSet;
 
 use c_tests::stage;
+use evensong_core::config::DataPath;
+use evensong_core::health::Remedy;
 
 use self::Test::{By, Elsewhere, InCore, InDiagnosis, NotInStatus};
 use crate::faults::{FAULTS, SLOW_FAULTS};
@@ -168,56 +170,15 @@ pub fn assert_shown(name: &str, shown: &str) {
     }
 }
 
-/// A string literal, and the code on both sides of it.
-struct Literal {
-    before: String,
-    text: String,
-    after: String,
-}
-
-/// The string literals of a source file, apart from those in comments and tests.
-fn literals(path: &std::path::Path) -> Vec<Literal> {
-    let source = std::fs::read_to_string(path).expect("a source file");
-    let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    let lines = code.lines().map(str::trim).filter(|line| !line.starts_with("//"));
-    let joined: String = lines.map(|line| line.strip_suffix('\\').unwrap_or(line)).collect();
-    let without_escaped_quotes = joined.replace("\\\"", "'");
-    let parts: Vec<&str> = without_escaped_quotes.split('"').collect();
-    let literal = |parts: &[&str]| Literal { before: parts[0].into(), text: parts[1].into(), after: parts[2].into() };
-    parts.windows(3).step_by(2).map(literal).collect()
-}
-
-/// The texts of the literals in these files and directories that `is_remedy` accepts.
-fn find(paths: &[&str], is_remedy: fn(&Literal) -> bool) -> Vec<String> {
-    let mut files = Vec::new();
-    for path in paths.iter().map(|path| stage::root().join(path)) {
-        match std::fs::read_dir(&path) {
-            Ok(entries) => files.extend(entries.map(|entry| entry.expect("a readable directory").path())),
-            Err(_) => files.push(path),
-        }
-    }
-    files.iter().flat_map(|file| literals(file)).filter(is_remedy).map(|literal| literal.text).collect()
-}
-
-fn remedies_in_the_source() -> BTreeSet<String> {
-    let of_diagnosis = find(&["daemon/src/health/diagnosis"], |literal| literal.before.ends_with("advice!("));
-    let of_reloads = find(&["daemon/src/config/reload", "daemon/src/config/settings/fixed.rs"], |literal| {
-        literal.before.ends_with(".hint(")
-    });
-    // In the core, an observation is a `String`, and a remedy is a plain literal.
-    let core = ["core/src/health/fault.rs", "core/src/health/refusal.rs", "core/src/config/data_path.rs"];
-    let of_core = find(&core, |literal| {
-        let is_string = literal.before.ends_with("format!(") || literal.after.starts_with(".to_owned()");
-        !is_string && literal.text.split_whitespace().count() > 2
-    });
-    let of_inspector =
-        find(&["daemon/src/health/inspector.rs"], |literal| literal.before.ends_with("CORRECT: &str = "));
-    [of_diagnosis, of_reloads, of_inspector, of_core].concat().into_iter().collect()
+fn all_remedies() -> BTreeSet<&'static str> {
+    let mut remedies = BTreeSet::from_iter(Remedy::WORDINGS.iter().copied());
+    remedies.extend(DataPath::ALL.map(DataPath::remedy));
+    remedies
 }
 
 #[test]
-fn every_remedy_in_the_source_is_listed() {
-    let remedies = remedies_in_the_source();
+fn every_remedy_is_listed() {
+    let remedies = all_remedies();
     let mut unlisted = remedies.clone();
     for (words, _) in REMEDIES {
         if remedies.contains(*words) {

@@ -15,6 +15,9 @@ pub enum DataPath {
 }
 
 impl DataPath {
+    /// All of them.
+    pub const ALL: [DataPath; 4] = [DataPath::Unicast, DataPath::Multicast, DataPath::Probed, DataPath::FixedMtu];
+
     /// Whether the transport is knet.
     pub fn is_knet(self) -> bool {
         matches!(self, DataPath::Probed | DataPath::FixedMtu)
@@ -25,7 +28,8 @@ impl DataPath {
         match self {
             DataPath::Unicast => "Repair the path MTU, or lower totem.netmtu on all nodes and restart them",
             DataPath::Multicast => {
-                "First check that multicast works, then repair the path MTU or lower totem.netmtu on all nodes and restart them"
+                "First check that multicast works, then repair the path MTU or lower totem.netmtu on all nodes and \
+                 restart them"
             }
             DataPath::Probed => "Check the links for packet loss, and the MTU of each interface and switch on the path",
             DataPath::FixedMtu => {

@@ -2,7 +2,7 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::Refusal;
+use super::{Refusal, Remedy};
 use crate::config::DataPath;
 use crate::time::Span;
 
@@ -122,76 +122,74 @@ impl Fault {
 
     /// Describes the fault for an operator.
     pub fn diagnosis(self, path: DataPath) -> Diagnosis {
-        let (what, advice) = match &self {
-            Fault::TokenLate => (
-                "The token is overdue".to_owned(),
-                "A member has failed, is paused or is unreachable, or the network is congested",
-            ),
+        let (what, remedy) = match &self {
+            Fault::TokenLate => ("The token is overdue".to_owned(), Remedy::FindLateMember),
             Fault::AwaitsReturn { nodes: awaited, remaining } => (
                 format!("Waiting for {} to return, for at most {} s more", nodes(awaited), seconds(*remaining)),
-                "If a daemon has crashed there, restart it: the ring keeps quorum until the wait ends",
+                Remedy::RestartAwaitedDaemon,
             ),
             Fault::Withheld(remaining) => (
-                format!("withheld for {} s more, because an absent node may be about to return, or still count on a vote of this ring", seconds(*remaining)),
-                "No action is needed: the wait ends by itself, or as soon as all nodes have joined",
+                format!(
+                    "withheld for {} s more, because an absent node may be about to return, or still count on a \
+                     vote of this ring",
+                    seconds(*remaining)
+                ),
+                Remedy::WaitForQuorum,
             ),
             Fault::Unresponsive { nodes: silent, remaining } => (
                 format!("The token is overdue, waiting for {} ({} s left)", nodes(silent), seconds(*remaining)),
-                "Check the daemon, the host (a virtual machine may be paused) and the links there; the ring continues without it after the failure timeout",
+                Remedy::CheckUnresponsiveMember,
             ),
             Fault::Probation { nodes: waiting, remaining } => (
                 format!("Probation of {} needs {} s more of unbroken contact", nodes(waiting), seconds(*remaining)),
-                "Check for packet loss, a flapping link or overload there; restarting its daemon ends the probation",
+                Remedy::EndProbationThere,
             ),
             Fault::OwnProbation(remaining) => (
                 format!("Probation of this node needs {} s more of unbroken contact", seconds(*remaining)),
-                "Check for packet loss, a flapping link or overload here; restarting the daemon ends the probation",
+                Remedy::EndProbationHere,
             ),
             Fault::Discovering(remaining) => (
                 format!("Only half of the nodes answer; this node joins them in {} s", seconds(*remaining)),
-                "No action is needed; a restarted node first checks whether the other half has quorum",
+                Remedy::WaitForDiscovery,
             ),
             Fault::NotReceiving { node, remaining } => {
                 let left = remaining.map(|time| format!(" ({} s left)", seconds(time))).unwrap_or_default();
-                (format!("Node {} receives the token but not the data{left}", node.0), path.remedy())
+                let what = format!("Node {} receives the token but not the data{left}", node.0);
+                return Diagnosis { fault: self, what, advice: path.remedy() };
             }
-            Fault::NoConsensus(awaited) => (
-                format!("A new ring is forming, waiting for {}", nodes(awaited)),
-                "If this persists, check the daemons there, firewalls, and that all nodes have the same nodelist",
-            ),
-            Fault::NotInstalled(members) => (
-                format!("The token has not completed the new ring of {}", nodes(members)),
-                "If this persists, check unicast traffic between them, and that all have the same nodelist",
-            ),
-            Fault::Synchronizing(awaited) => (
-                format!("Service synchronization is waiting for {}", nodes(awaited)),
-                "If this persists, check the log and the quorum device there",
-            ),
-            Fault::QuorumDevice => (
-                "Service synchronization is waiting for the quorum device".to_owned(),
-                "Check corosync-qdevice and its server; the wait ends after quorum.device.sync_timeout",
-            ),
-            Fault::Unstable { count, within, last_lost } => (
-                instability(*count, *within, last_lost),
-                "Check for packet loss, a flapping link, and overloaded or crashing nodes, or raise totem.token",
-            ),
+            Fault::NoConsensus(awaited) => {
+                (format!("A new ring is forming, waiting for {}", nodes(awaited)), Remedy::CheckGather)
+            }
+            Fault::NotInstalled(members) => {
+                (format!("The token has not completed the new ring of {}", nodes(members)), Remedy::CheckUnicast)
+            }
+            Fault::Synchronizing(awaited) => {
+                (format!("Service synchronization is waiting for {}", nodes(awaited)), Remedy::CheckSynchronization)
+            }
+            Fault::QuorumDevice => {
+                ("Service synchronization is waiting for the quorum device".to_owned(), Remedy::CheckAwaitedDevice)
+            }
+            Fault::Unstable { count, within, last_lost } => {
+                (instability(*count, *within, last_lost), Remedy::CheckUnstableRing)
+            }
             Fault::PartialConnectivity(excluded) | Fault::NotAdmitted(excluded) => (
                 format!("The ring formed without {} for lack of two-way connectivity", nodes(excluded)),
-                "Check firewalls and routes between every pair of nodes, and that all have the same nodelist",
+                Remedy::CheckEveryPair,
             ),
             Fault::MergeBackoff(peers) => {
-                (format!("The last ring with {} carried the token but not the data", nodes(peers)), path.remedy())
+                let what = format!("The last ring with {} carried the token but not the data", nodes(peers));
+                return Diagnosis { fault: self, what, advice: path.remedy() };
             }
             Fault::Blocked { group, node, pid } => {
                 let group = group.as_ref().map_or_else(|| "A group".to_owned(), |name| format!("Group {name}"));
                 (
                     format!("{group} is blocked: process {pid} on node {} has too many unread events", node.0),
-                    "Check whether that process hangs; see evensong.reader_backlog_soft and reader_timeout_ms",
+                    Remedy::CheckBlockingProcess,
                 )
             }
             Fault::Refusal(refusal) => refusal.describe(),
         };
-        Diagnosis { fault: self, what, advice }
+        Diagnosis { fault: self, what, advice: remedy.wording() }
     }
 }
 

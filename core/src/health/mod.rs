@@ -6,12 +6,14 @@
 mod disruptions;
 mod fault;
 mod refusal;
+mod remedy;
 
 use evensong_proto::ids::NodeId;
 
 pub use self::disruptions::Disruptions;
 pub use self::fault::{Diagnosis, Fault};
 pub use self::refusal::Refusal;
+pub use self::remedy::Remedy;
 use crate::config::TotemConfig;
 use crate::time::{Instant, Span};
 

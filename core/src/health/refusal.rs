@@ -2,6 +2,8 @@
 
 use evensong_proto::ids::NodeId;
 
+use super::Remedy;
+
 /// Why a service refuses or drops work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
@@ -70,55 +72,65 @@ impl Refusal {
     }
 
     /// The observation and the remedy.
-    pub(super) fn describe(&self) -> (String, &'static str) {
+    pub(super) fn describe(&self) -> (String, Remedy<'static>) {
         match self {
-            Refusal::Stopped { service, message } => (
-                format!("An internal error has stopped the {service}: {message}"),
-                "Report this bug with the output of evensong report, and restart the daemon; cpg and quorum still work",
-            ),
+            Refusal::Stopped { service, message } => {
+                (format!("An internal error has stopped the {service}: {message}"), Remedy::ReportBug)
+            }
             Refusal::SafWithdrawn => (
                 "The SA Forum services are off, because the daemon had not enough memory for their replica".to_owned(),
-                "Raise the daemon's memory limit, or set evensong.sa_forum to no; then restart the daemon",
+                Remedy::RaiseMemoryLimit,
             ),
             Refusal::SafLimit { objects, unit, used, limit } => (
-                format!("SA Forum {objects} use {used} of {limit} {unit}; calls that need more fail with SA_AIS_ERR_NO_RESOURCES"),
-                "Close or delete what is no longer needed; the memory limits shrink if any daemon has less than 2 GiB",
+                format!(
+                    "SA Forum {objects} use {used} of {limit} {unit}; calls that need more fail with \
+                     SA_AIS_ERR_NO_RESOURCES"
+                ),
+                Remedy::FreeSafObjects,
             ),
             Refusal::SafOverloaded => (
-                "SA Forum calls fail with SA_AIS_ERR_TRY_AGAIN: too many calls or too much data are in progress".to_owned(),
-                "If this persists, check for a client that hangs in a large call, or that piles up blocked calls",
+                "SA Forum calls fail with SA_AIS_ERR_TRY_AGAIN: too many calls or too much data \
+                     are in progress"
+                    .to_owned(),
+                Remedy::FindHangingCall,
             ),
             Refusal::SafEventsLost(count) => (
-                format!("SA Forum events are dropped for {count} of this node's subscribers, which have too many unread"),
-                "Check whether those processes hang, or dispatch more slowly than events are published",
+                format!(
+                    "SA Forum events are dropped for {count} of this node's subscribers, which have \
+                     too many unread"
+                ),
+                Remedy::CheckSubscribers,
             ),
             Refusal::MapFull => (
                 "The configuration map is full, so new keys of clients fail with CS_ERR_NO_MEMORY".to_owned(),
-                "List the keys with corosync-cmapctl, and delete those that clients have left behind",
+                Remedy::DeleteKeys,
             ),
-            Refusal::KeyDropped { key, reason } => (
-                format!("The cmap key {key} could not be stored, because {reason}"),
-                "If the key comes from the configuration file, correct it there and reload; otherwise report this",
-            ),
+            Refusal::KeyDropped { key, reason } => {
+                (format!("The cmap key {key} could not be stored, because {reason}"), Remedy::CorrectDroppedKey)
+            }
             Refusal::SettingsIgnored(reason) => (
                 format!("Changes of the totem settings in cmap are ignored, because of {reason}"),
-                "Correct that key with corosync-cmapctl, or reload the configuration file",
+                Remedy::CorrectTotemKey,
             ),
             Refusal::GroupsFull { node, limit } => (
-                format!("Node {} has {limit} group memberships, so its further joins and their messages are ignored", node.0),
-                "Check for a client there that opens cpg connections without closing them",
+                format!(
+                    "Node {} has {limit} group memberships, so its further joins and their \
+                     messages are ignored",
+                    node.0
+                ),
+                Remedy::FindLeakingMember,
             ),
             Refusal::Unwatched { count, limit } => (
                 format!("The limit of {limit} watched resources leaves {count} without their recovery action"),
-                "Delete the cmap keys below resources.process of processes that have ended",
+                Remedy::DeleteResources,
             ),
             Refusal::SummaryTooLarge(bytes) => (
                 format!("The health summary has {bytes} bytes, which is too many to send to the other nodes"),
-                "Run evensong status on this node, because the other nodes show its earlier findings",
+                Remedy::RunStatusHere,
             ),
             Refusal::Malformed(node) => (
                 format!("A malformed message of node {} was dropped within the last minute", node.0),
-                "Check the daemon's version and the hardware there, and enable crypto_hash to detect damage in transit",
+                Remedy::CheckDamage,
             ),
         }
     }

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use evensong_core::containment::contain_panic;
+use evensong_core::health::Remedy;
 use evensong_proto::Value;
 use nix::sys::statvfs::statvfs;
 use nix::unistd::{access, AccessFlags};
@@ -30,8 +31,6 @@ const RECHECK: Duration = Duration::from_secs(60);
 /// Replaces `RECHECK` while a check has a finding. The operator may repair the fault in DNS or in a file that is not
 /// watched, and only a repeated check notices that.
 const RECHECK_FAULT: Duration = Duration::from_secs(10);
-/// The remedy for a file with an error that a start tolerates and a reload does not.
-const CORRECT: &str = "correct the errors that corosync -t lists there, and reload";
 const HOSTS: &str = "/etc/hosts";
 /// The number of bytes by which a full IPv6 packet exceeds `netmtu`.
 pub const IPV6_EXTRA: u32 = 3;
@@ -247,7 +246,7 @@ fn file_change(active: &Setup, next: &Setup, members: &[u32]) -> Option<Finding>
     let mut edit = Edit { addresses: next.layout.link_digests(), dropped, doubt: None };
     let mut finding = Finding { figure: needs_restart.into(), ..Finding::new(Kind::FileChanged, changed.join(", ")) };
     match refusal {
-        Some(error) if error.concern != Some(Concern::Refused) => finding.advice = CORRECT.to_owned(),
+        Some(error) if error.concern != Some(Concern::Refused) => finding.advice = Remedy::CorrectErrors.to_string(),
         Some(change) if change.hint.is_empty() => edit.doubt = Some(change.text.clone()),
         Some(change) => finding.advice.clone_from(&change.hint),
         None => {}

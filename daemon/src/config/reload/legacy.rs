@@ -1,5 +1,6 @@
 //! Checks what a reload may change in a file without a nodelist.
 
+use evensong_core::health::Remedy;
 use evensong_proto::Value;
 
 use crate::config::keys::tree::Section;
@@ -16,12 +17,12 @@ pub fn check(root: &Section, before: &Keys, after: &Keys, problems: &mut Problem
         problems
             .error(&root.at, "nodelist", "a reload cannot add or remove the nodelist")
             .concern(Concern::Refused)
-            .hint("restart the daemon");
+            .hint(Remedy::RestartDaemon.wording());
     } else if let Some(key) = [ADDRESS_KEY, ID_KEY]
         .iter()
         .find(|key| was_legacy && !problems.rejected() && before.get(**key) != after.get(**key))
     {
         let text = "a reload cannot change the local address or node id";
-        problems.error(&totem::place(root), key, text).concern(Concern::Refused).hint("restart the daemon");
+        problems.error(&totem::place(root), key, text).concern(Concern::Refused).hint(Remedy::RestartDaemon.wording());
     }
 }

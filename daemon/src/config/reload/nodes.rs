@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use evensong_core::health::Remedy;
 use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 
@@ -42,7 +43,7 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
         let problem = problems.add(Severity::Error, at, "nodelist.node.nodeid", text).concern(Concern::Refused);
         // A restart with the id of a running member would put two nodes of that id on the network.
         if !active.iter().any(|other| other.id == id && other.is_member) {
-            problem.hint("restart the daemon");
+            problem.hint(Remedy::RestartDaemon.wording());
         }
     }
 
@@ -97,7 +98,7 @@ fn moves_of<'a>(node: &'a Node, old: &'a Active<'a>, host: &Host, problems: &mut
             Hosts::NewUnknown(reason) => {
                 let text = format!("cannot check the change of {change}: {reason}");
                 let problem = problems.error(at, &key, text).concern(Concern::Refused);
-                problem.hint("add the new name to /etc/hosts or DNS, and reload");
+                problem.hint(Remedy::AddNewName.wording());
             }
             Hosts::Different => moves.push(Move { node, old, at, key, change }),
         }
@@ -128,13 +129,13 @@ fn advise(problem: &mut Problem, nodes: usize, running: usize, before: &Keys) {
     let is_knet = matches!(before.get("totem.transport").and_then(Value::as_text), None | Some("knet"));
     if nodes == 1 {
         // A single node, such as one that has started with a distribution's example file, has no ring to preserve.
-        problem.hint("restart the daemon");
+        problem.hint(Remedy::RestartDaemon.wording());
     } else if running == 0 {
-        problem.hint("remove the stopped node and reload; then add it with the new address, reload and start it");
+        problem.hint(Remedy::MoveStoppedNode.wording());
     } else if is_knet && running > 1 {
-        problem.hint("add the new addresses as another link and reload, then remove the old link and reload");
+        problem.hint(Remedy::MoveThroughNewLink.wording());
     } else {
-        problem.hint("stop that node, remove it and reload; then add it with the new address, reload and start it");
+        problem.hint(Remedy::MoveRunningNode.wording());
     }
 }
 

@@ -7,6 +7,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use evensong_core::health::Remedy;
 use evensong_proto::Value;
 
 use super::interface::{self, Interface};
@@ -128,7 +129,7 @@ fn keep_ports(root: &mut Section, before: &Keys, problems: &mut Problems) {
         problems
             .warning(&at, &format!("totem.interface.{link}.mcastport"), text)
             .concern(Concern::NotApplied)
-            .hint("remove the link and reload, then add it with the new port and reload again");
+            .hint(Remedy::ReplaceLink.wording());
         // The last value of a key applies, so a further `interface` section restores the active port.
         let entry = |key: &str, value: u16| Entry { key: key.to_owned(), value: value.to_string(), at: at.clone() };
         let mut section = Section::new("totem.interface", &at);

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::advice::{advice, Advice};
+use super::advice::{Advice, Remedy};
 use super::links::{self, distinct, Reports, ONE_SIDED};
 use super::{Cause, Cluster, Problem};
 use crate::health::summary::{Finding, Kind};
@@ -128,7 +128,7 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let problem = |((cause, _), group): (&(Kind, &str), &Group<'_>)| {
         let mut problem = describe(cluster, kind(*cause), group, beyond);
         if cluster.layout.discovery {
-            let forget = advice!("If it is gone for good, run corosync-cfgtool -R");
+            let forget = Advice::new(Remedy::ForgetNode);
             problem.advice = Advice::passed_on(problem.advice).and(forget).into();
         }
         Problem { absent: group.nodes.clone(), cause: Cause::of_absence(cluster, *cause), ..problem }
@@ -165,11 +165,7 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
         (Kind::PartialConnectivity, _) => {
             let (blamed, place) = links::locate(layout, &reports.pairs, 0);
             let what = format!("{are} running, but there is no two-way connectivity {place}");
-            (
-                blamed,
-                what,
-                advice!("Check the firewalls and routes on that path for {ports}, and that the nodelists are the same"),
-            )
+            (blamed, what, Advice::new(Remedy::CheckPath { ports: &ports }))
         }
         (Kind::DataPath, _) => (
             fewer.clone(),
@@ -182,47 +178,45 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
         (Kind::Frozen, _) => (
             nodes.clone(),
             format!("{are} offline: the daemon exists, but does not run"),
-            advice!("It is stopped, starved of CPU or blocked on I/O: check the load, swapping and any debugger there"),
+            Advice::new(Remedy::CheckFrozenDaemon),
         ),
         (Kind::Probation, _) => (
             nodes.clone(),
             format!("{are} on probation after a removal; admission needs {} s more of stable contact", reports.least),
-            advice!("evensong history shows the cause. Repair it; restarting the daemon there ends the probation"),
+            Advice::new(Remedy::EndProbation),
         ),
-        (Kind::Apart | Kind::Lossy, _) => (
-            nodes.clone(),
-            format!("{are} running, but not in this ring"),
-            advice!("This is normal for some seconds after a start or a fault. If it lasts, run evensong status there"),
-        ),
+        (Kind::Apart | Kind::Lossy, _) => {
+            (nodes.clone(), format!("{are} running, but not in this ring"), Advice::new(Remedy::WaitForMerge))
+        }
         (Kind::Outdated, _) => (
             nodes.clone(),
             format!("{are} offline with an outdated configuration: {detail}"),
-            advice!("Copy corosync.conf from a member to {names}, then start the daemon there"),
+            Advice::new(Remedy::CopyOutdatedFile { names: &names }),
         ),
         (Kind::Killed, _) => (
             nodes.clone(),
             format!("{are} offline: {detail} with corosync-cfgtool -k"),
-            advice!("To bring it back, run there: {start}"),
+            Advice::new(Remedy::StartDaemon { start: &start }),
         ),
         (Kind::Stopped, _) => (
             nodes.clone(),
             format!("{are} offline after a clean shutdown"),
-            advice!("To bring it back, run there: {start}"),
+            Advice::new(Remedy::StartDaemon { start: &start }),
         ),
         (Kind::Crashed, _) => (
             nodes.clone(),
             format!("{are} offline: the daemon crashed or was killed"),
-            advice!("Read the log and evensong history there, then run: {start}"),
+            Advice::new(Remedy::StartAfterCrash { start: &start }),
         ),
         (Kind::Stalls, _) => (
             nodes.clone(),
             format!("{are} offline: removed for stalling the ring repeatedly"),
-            advice!("Check for packet loss, a flapping link or overload there"),
+            Advice::new(Remedy::CheckStallingNode),
         ),
         (Kind::NoContact, _) => (
             members.clone(),
             format!("{} has lost contact with all other nodes: {are} offline", layout.names(&members)),
-            advice!("First check this node's cable, switch port and firewall ({ports}), then whether the others run. If it is a virtual machine, it may have been paused, which it cannot notice itself"),
+            Advice::new(Remedy::CheckOwnNetwork { ports: &ports }),
         ),
         _ => return offline(cluster, kind, nodes),
     };
@@ -236,12 +230,12 @@ fn offline(cluster: &Cluster<'_>, kind: Kind, nodes: &[u32]) -> Problem {
     let address = layout.host(nodes.first().copied().unwrap_or_default(), None);
     let what = format!("{are} offline{}", if kind == Kind::Silent { ": contact was lost" } else { " (never seen)" });
     let foreign_node = cluster.findings().find(|(_, finding)| finding.kind == Kind::Stranger);
-    let mut advice = advice!("Check the host and its daemon, `ping {address}`, and that firewalls admit {ports}");
+    let mut advice = Advice::new(Remedy::CheckHost { address: &address, ports: &ports });
     if kind == Kind::Silent {
-        advice = advice.and(advice!("A paused virtual machine is silent too"));
+        advice = advice.and(Advice::new(Remedy::ConsiderPause));
     }
     if let Some((_, finding)) = foreign_node {
-        advice = advice.and(advice!("It may use another address: {}", finding.detail));
+        advice = advice.and(Advice::new(Remedy::ConsiderOtherAddress { address: &finding.detail }));
     }
     Problem::new(kind, nodes, what, advice)
 }

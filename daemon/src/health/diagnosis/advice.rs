@@ -1,14 +1,18 @@
-//! The remedies that the diagnosis gives.
-//!
-//! A remedy that does not work does most harm during an outage, so a system test follows each one. The test `diagnosis`
-//! finds the remedies by their macro, and fails for any that `c-tests/tests/diagnosis/remedies.rs` does not list.
+//! The advice of a problem, which consists of [`Remedy`] sentences.
+
+pub use evensong_core::health::Remedy;
 
 /// One or more sentences that tell the operator what to do, without the final full stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advice(String);
 
 impl Advice {
-    /// A remedy that the core or another daemon has worded. The diagnosis words its own with the macro.
+    /// Words a remedy.
+    pub fn new(remedy: Remedy<'_>) -> Advice {
+        Advice(remedy.to_string())
+    }
+
+    /// A remedy that the core or another daemon has already worded.
     pub fn passed_on(text: impl Into<String>) -> Advice {
         Advice(text.into())
     }
@@ -30,11 +34,3 @@ impl From<Advice> for String {
         advice.0
     }
 }
-
-/// Words a remedy. The arguments are those of `format!`.
-macro_rules! advice {
-    ($($arguments:tt)+) => {
-        $crate::health::diagnosis::Advice::passed_on(format!($($arguments)+))
-    };
-}
-pub(super) use advice;

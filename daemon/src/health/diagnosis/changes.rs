@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::advice::{advice, Advice};
+use super::advice::{Advice, Remedy};
 use super::links::distinct;
 use super::{Cluster, Problem};
 use crate::health::summary::{Edit, Finding, Kind};
@@ -48,7 +48,7 @@ impl Readdressing {
             layout.subject(&self.restarted, "uses", "use"),
             layout.subject(&self.pending, "has", "have"),
         );
-        let advice = advice!("Go on with the rolling restart, one node at a time: {}", layout.names(&self.pending));
+        let advice = Advice::new(Remedy::ContinueRollingRestart { pending: &layout.names(&self.pending) });
         problems.push(Problem { link: Some(link), ..Problem::new(Kind::FileChanged, &self.pending, what, advice) });
     }
 
@@ -75,24 +75,18 @@ pub fn describe(cluster: &Cluster<'_>, nodes: &[u32], finding: &Finding) -> (Str
     if !advice.is_empty() {
         return (
             format!("{what}, which a reload cannot apply"),
-            advice!("To apply it, {advice}. Otherwise restore it"),
+            Advice::new(Remedy::ApplyOrRestore { advice: &advice }),
         );
     }
     if *figure != 0 {
-        let advice = advice!(
-            "Restore it, or put the same file on all nodes and restart each daemon that has yet to apply it; \
-             evensong report there shows the changes"
-        );
+        let advice = Advice::new(Remedy::RestoreOrRestart);
         return (format!("{what}, which a reload cannot apply"), advice);
     }
     if let Some(node) = edits().filter_map(|edit| edit.dropped).find(|node| cluster.is_member(*node)) {
         let title = cluster.layout.title(node);
-        let advice =
-            advice!("A reload would cut it off. Restore the file, or stop the daemon on {title} before the reload");
+        let advice = Advice::new(Remedy::RestoreBeforeReload { title: &title });
         return (format!("{what}: it lacks the id with which {title} is running"), advice);
     }
-    let advice = advice!(
-        "Restore it, or put the same file on all nodes and run corosync-cfgtool -R; evensong report there shows the changes"
-    );
+    let advice = Advice::new(Remedy::RestoreOrReload);
     (what, advice)
 }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::advice::advice;
+use super::advice::{Advice, Remedy};
 use super::{Cluster, Layout, Problem};
 use crate::health::overload::SYMPTOMS;
 use crate::health::summary::{Finding, Kind};
@@ -118,38 +118,48 @@ pub fn one_sided(layout: &Layout, link: u8, reports: &Reports<'_>) -> Problem {
     let (nodes, what, advice) = match kind {
         Kind::Incompatible => (
             fewer,
-            format!("{} running but using {detail}, and {} {}", layout.subject(&peers, "is", "are"), layout.subject(&reporters, "uses", "use"), layout.transport_name()),
-            advice!("Give {wrong} the totem.transport of {right} and restart the daemon there; it must be corosync 3 or evensong"),
+            format!(
+                "{} running but using {detail}, and {} {}",
+                layout.subject(&peers, "is", "are"),
+                layout.subject(&reporters, "uses", "use"),
+                layout.transport_name()
+            ),
+            Advice::new(Remedy::MatchTransport { wrong: &wrong, right: &right }),
         ),
         Kind::WrongKey => (
             fewer,
-            format!("{} running with another key, cipher or hash than {by}: packets fail authentication", layout.subject(&peers, "is", "are")),
-            advice!("Copy the key and the crypto settings from {right} to {wrong}, and restart the daemon there. Do not generate a new key"),
+            format!(
+                "{} running with another key, cipher or hash than {by}: packets fail authentication",
+                layout.subject(&peers, "is", "are")
+            ),
+            Advice::new(Remedy::CopyKey { right: &right, wrong: &wrong }),
         ),
         Kind::Misaddressed => (
             fewer,
             format!("{} packets of {of} on link {link}: {detail}", layout.subject(&reporters, "rejects", "reject")),
-            advice!("Compare the nodelists on {wrong} and {right}: ids and addresses must be the same. Correct the wrong one and restart its daemon. Also check for NAT"),
+            Advice::new(Remedy::CompareNodelists { wrong: &wrong, right: &right }),
         ),
         Kind::Refused => (
             &reporters,
             format!("{by} cannot send to {of} on link {link}: {detail}"),
-            advice!("The local kernel refuses the packets: on {by}, check the routes and the outbound firewall for {port}"),
+            Advice::new(Remedy::CheckLocalRoutes { by: &by, port: &port }),
         ),
         Kind::Unresolved => (
             &reporters,
-            format!("{by} cannot resolve {}, the address of {of} on link {link}", layout.host(peers.first().copied().unwrap_or_default(), Some(link))),
-            advice!("Add the name to /etc/hosts or DNS on {by}; the daemon keeps trying"),
+            format!(
+                "{by} cannot resolve {}, the address of {of} on link {link}",
+                layout.host(peers.first().copied().unwrap_or_default(), Some(link))
+            ),
+            Advice::new(Remedy::AddName { by: &by }),
         ),
         _ => (
             fewer,
             format!("{by} cannot reach {of} on link {link}: {detail} mix IPv4 and IPv6"),
-            advice!("Give all names an address of one family in /etc/hosts or DNS and reload, or set totem.ip_version and restart"),
+            Advice::new(Remedy::UseOneFamily),
         ),
     };
     let is_tie = reporters.len() == others && matches!(kind, Kind::Incompatible | Kind::WrongKey);
-    let advice =
-        if is_tie { advice.and(advice!("If {right} is the one that has changed, do the reverse")) } else { advice };
+    let advice = if is_tie { advice.and(Advice::new(Remedy::ReverseDirection { right: &right })) } else { advice };
     Problem { link: Some(link), ..Problem::new(*kind, nodes, what, advice) }
 }
 
@@ -160,12 +170,14 @@ pub fn one_way(layout: &Layout, link: Option<u8>, reports: &Reports<'_>) -> Prob
     let (from, to) = (layout.names(&senders), layout.names(&receivers));
     let (nodes, advice) = match senders.len().cmp(&receivers.len()) {
         std::cmp::Ordering::Less => {
-            (senders, advice!("Check the outbound firewall and the routes on {from} for {ports}"))
+            (senders, Advice::new(Remedy::CheckOutboundFirewall { from: &from, ports: &ports }))
         }
-        std::cmp::Ordering::Greater => (receivers, advice!("Check that the firewall on {to} admits {ports}")),
+        std::cmp::Ordering::Greater => {
+            (receivers, Advice::new(Remedy::CheckInboundFirewall { to: &to, ports: &ports }))
+        }
         std::cmp::Ordering::Equal => (
             distinct(senders.into_iter().chain(receivers)),
-            advice!("Check the firewalls on both sides, and the route from {from} to {to}, for {ports}"),
+            Advice::new(Remedy::CheckBothFirewalls { from: &from, to: &to, ports: &ports }),
         ),
     };
     let on = link.map(|link| format!(" on link {link}")).unwrap_or_default();
@@ -201,26 +213,22 @@ pub fn two_sided(cluster: &Cluster<'_>, link: u8, reports: &Reports<'_>) -> Prob
     // that has this address would be told to check the route to itself.
     let (one, other) = reports.pairs.iter().copied().map(unordered).min().unwrap_or_default();
     let route = format!("the route between {} and {}", layout.host(one, Some(link)), layout.host(other, Some(link)));
-    let cabling = advice!("Check cables, bonds and switch ports on {route}: ip -s link");
+    let cabling = Advice::new(Remedy::CheckLossyRoute { route: &route });
     let (state, advice) = match kind {
         Kind::OneWay => return one_way(layout, Some(link), reports),
         Kind::Flapping => ("keeps failing".to_owned(), cabling),
         Kind::Lossy => (format!("is lossy ({worst} % of pings lost)"), cabling),
-        Kind::Slow => (
-            format!("is slow (round trip {worst} ms)"),
-            advice!("Look for other traffic, such as a backup or migration, on {route}"),
-        ),
-        Kind::Recovering => (
-            "was slow or lossy".to_owned(),
-            advice!("No action is needed if it stays good: traffic returns within minutes"),
-        ),
+        Kind::Slow => {
+            (format!("is slow (round trip {worst} ms)"), Advice::new(Remedy::FindOtherTraffic { route: &route }))
+        }
+        Kind::Recovering => ("was slow or lossy".to_owned(), Advice::new(Remedy::WaitForRecovery)),
         Kind::DataPath => (
             "answers pings, but drops packets of the minimum MTU".to_owned(),
-            advice!("Check the MTU of each interface and switch on {route}"),
+            Advice::new(Remedy::CheckMtu { route: &route }),
         ),
         _ => (
             "is down".to_owned(),
-            advice!("Check cables and switches on {route}, and that firewalls admit {}", layout.ports(Some(link))),
+            Advice::new(Remedy::CheckDownRoute { route: &route, ports: &layout.ports(Some(link)) }),
         ),
     };
     Problem { link: Some(link), ..Problem::new(kind, &nodes, format!("Link {link} {place} {state}"), advice) }
@@ -228,8 +236,6 @@ pub fn two_sided(cluster: &Cluster<'_>, link: u8, reports: &Reports<'_>) -> Prob
 
 fn path_mtu(layout: &Layout, reports: &Reports<'_>) -> Problem {
     let ((nodes, place), Finding { detail, figure, .. }) = (locate(layout, &reports.pairs, 0), reports.first);
-    let advice = advice!(
-        "Firewalls may drop the IP fragments: set totem {{ netmtu: {figure} }} on all nodes, and restart the daemons"
-    );
+    let advice = Advice::new(Remedy::LowerNetmtu { figure: &figure });
     Problem::new(Kind::PathMtu, &nodes, format!("Path MTU {place} is {detail}"), advice)
 }

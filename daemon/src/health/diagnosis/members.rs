@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use evensong_core::service::votequorum::info_flag::{DEVICE, DEVICE_ALIVE, DEVICE_VOTES};
 
-use super::advice::{advice, Advice};
+use super::advice::{Advice, Remedy};
 use super::{changes, Cause, Cluster, Layout, Problem};
 use crate::health::summary::{Finding, Kind};
 
@@ -42,10 +42,7 @@ fn stalling(cluster: &Cluster<'_>) -> Option<Problem> {
     let nodes = Vec::from_iter(blame.iter().filter(|(_, (reporters, _))| *reporters == most).map(|(node, _)| *node));
     let subject = cluster.layout.subject(&nodes, "keeps", "keep");
     let what = format!("{subject} stalling the ring: about {} s without delivery recently", ms.div_ceil(1000));
-    let advice = advice!(
-        "Check for a flapping link, a busy switch port or pauses there, or stop that daemon. \
-         evensong.stall_budget_ms removes such a node automatically"
-    );
+    let advice = Advice::new(Remedy::CheckOrStopStallingNode);
     Some(Problem::new(Kind::Stalling, &nodes, what, advice))
 }
 
@@ -77,11 +74,11 @@ fn own_findings<'a>(cluster: &'a Cluster<'_>) -> impl Iterator<Item = Problem> +
 fn local_link(cluster: &Cluster<'_>, nodes: &[u32], Finding { link, detail, .. }: &Finding) -> (String, Advice) {
     let port = link.and_then(|link| cluster.layout.ports.get(&link)).copied().unwrap_or_default();
     let advice = if detail.contains("in use") {
-        advice!("Stop the process that holds the port (possibly corosync); find it with ss -ulnp sport = :{port}")
+        Advice::new(Remedy::FreePort { port: &port })
     } else if detail.contains("resolve") {
-        advice!("Correct the node's entry in /etc/hosts, or put an address that peers can reach in the nodelist")
+        Advice::new(Remedy::CorrectOwnAddress)
     } else {
-        advice!("Check that the interface is up and has the node's address from corosync.conf: ip address")
+        Advice::new(Remedy::CheckInterface)
     };
     match cluster.is_isolated() {
         true => (format!("This node is isolated. {detail}"), advice),
@@ -101,77 +98,75 @@ fn describe(
     let (what, advice) = match kind {
         Kind::StartFails => (
             format!("The next start on {names} would fail: {detail}"),
-            advice!("Repair that before the next restart; corosync -t there lists all errors"),
+            Advice::new(Remedy::RepairBeforeRestart),
         ),
         Kind::ReloadFailed => (
             format!("The last reload failed on {names}, so the previous configuration remains active: {detail}"),
-            advice!("Repair the file there, then run corosync-cfgtool -R"),
+            Advice::new(Remedy::RepairAndReload),
         ),
         Kind::KeyChanged => (
             format!("The key, cipher or hash on disk on {names} is not the one in use, so a restart would isolate the node"),
-            advice!("Restore it from another member, or put the new one on all nodes and run corosync-cfgtool -R"),
+            Advice::new(Remedy::RestoreKey),
         ),
         Kind::NameMoved => (
             format!("On {names}, {detail}"),
-            advice!("If that is a mistake, correct /etc/hosts or DNS there. Otherwise run corosync-cfgtool -R there: \
-             a link that is down then uses the new address, and a working link after the next restart"),
+            Advice::new(Remedy::CorrectMovedName),
         ),
         Kind::WrongName => (
             format!("This node runs as {names}: {detail}"),
-            advice!("Correct the host name or the nodelist, and restart the daemon"),
+            Advice::new(Remedy::CorrectHostName),
         ),
         Kind::ExposedKey => (
             format!("On {names}, {detail}"),
-            advice!("Run chmod o-rw on that file. If a user may have read the key, rotate it"),
+            Advice::new(Remedy::ProtectKey),
         ),
         Kind::Fips => (
             format!("FIPS mode is on for {names}, but evensong's cryptography is not FIPS-validated"),
-            advice!("Use corosync where validated cryptography is required"),
+            Advice::new(Remedy::UseValidatedCryptography),
         ),
         Kind::StateDir => (
             format!("{names} cannot write to the state directory {detail}"),
-            advice!("Free space or repair the permissions; until then ring ids and the history are not stored"),
+            Advice::new(Remedy::RepairStateDirectory),
         ),
         Kind::Paused => (
             format!("The daemon on {names} was not scheduled for {figure} ms within the last 10 minutes"),
-            advice!("The host is overloaded, swapping or was paused. To clear this, run there: corosync-cmapctl -C schedmiss"),
+            Advice::new(Remedy::ClearPause),
         ),
         Kind::Overloaded => (
             format!("{} overloaded: the daemon keeps running about {figure} ms late, which delays messages and can make links look slow or lossy", layout.subject(nodes, "is", "are")),
-            advice!("Check the CPU load and swapping there, and on the hypervisor of a virtual machine"),
+            Advice::new(Remedy::CheckLoad),
         ),
         Kind::Probation => (
             format!("{} on probation after a removal; admission needs {figure} s more of stable contact", layout.subject(nodes, "is", "are")),
-            advice!("evensong history shows the cause. Repair it; restarting the daemon there ends the probation"),
+            Advice::new(Remedy::EndProbation),
         ),
         Kind::NoSentinel => (
             format!("The sentinel is not running on {names}: a crash there is noticed only after the failure timeout"),
-            advice!("The log there has the reason. Restart that daemon to replace it"),
+            Advice::new(Remedy::ReplaceSentinel),
         ),
         Kind::DaemonError => (
             format!("The daemon on {names} {detail}"),
-            advice!("Check the memory, descriptors and disks of that host, and the daemon's log"),
+            Advice::new(Remedy::CheckResources),
         ),
         Kind::Retransmits => (
             format!("{} {figure} % of the data frames again: the network is dropping packets", layout.subject(nodes, "must request", "must request")),
-            advice!("Check for a congested switch port, an MTU mismatch or a faulty cable, also at the senders: ip -s link"),
+            Advice::new(Remedy::CheckLossyPort),
         ),
         Kind::ClientBlocked => (
             format!("On {names}, {detail}"),
-            advice!("A reader that stops reading is disconnected after evensong.reader_timeout_ms, or replica_timeout_ms for a replica. \
-             A sender that is behind itself must dispatch"),
+            Advice::new(Remedy::AwaitDisconnection),
         ),
         Kind::ClientBehind => (
             format!("On {names}, {detail} is behind and not reading: {figure} events queued"),
-            advice!("No action is needed if it catches up. Above evensong.reader_backlog_soft it blocks its groups' senders"),
+            Advice::new(Remedy::WaitForReader),
         ),
         Kind::ClientLimit => (
             format!("{} new clients: evensong.{detail} is reached", layout.subject(nodes, "refuses", "refuse")),
-            advice!("Look for a program that leaks connections (ss -xp), or raise the limit and restart that daemon"),
+            Advice::new(Remedy::FindLeakingClient),
         ),
         Kind::Other => (
             format!("{} a problem that this release does not know: {detail}", layout.subject(nodes, "reports", "report")),
-            advice!("Run evensong status there"),
+            Advice::new(Remedy::RunStatusThere),
         ),
         _ => return None,
     };
@@ -185,7 +180,7 @@ fn config_version(cluster: &Cluster<'_>) -> Option<Problem> {
     let (title, version) = (cluster.layout.title(newest.node), newest.config_version);
     let what =
         format!("Configurations differ: {title} has version {version}, {} an older one", cluster.layout.names(&older));
-    let advice = advice!("Copy corosync.conf from {title} to all nodes, then run corosync-cfgtool -R");
+    let advice = Advice::new(Remedy::CopyFileToAll { title: &title });
     let cause = Cause::of_outdated_settings(cluster, &older, &["totem.config_version"]);
     Some(Problem { cause, ..Problem::new(Kind::SettingsDiffer, &older, what, advice) })
 }
@@ -214,9 +209,9 @@ impl Differences<'_> {
         let texts = self.texts[..self.texts.len().min(6)].join("; ");
         let what = format!("Settings on {names} differ from those on {model}: {texts}");
         let advice = if self.needs_restart() {
-            advice!("Put the same corosync.conf on all nodes, then restart the daemons whose file has changed")
+            Advice::new(Remedy::AlignAndRestart)
         } else {
-            advice!("Put the same corosync.conf on all nodes, then run corosync-cfgtool -R")
+            Advice::new(Remedy::AlignAndReload)
         };
         // Early in a rollout, it is the majority that has the outdated values.
         let outdated = |side: &[u32]| Cause::of_outdated_settings(cluster, side, &self.names);
@@ -256,24 +251,9 @@ fn device(cluster: &Cluster<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let states = [
-        (
-            0,
-            Kind::DeviceMissing,
-            "is not registered",
-            advice!("Install and start corosync-qdevice there: systemctl enable --now corosync-qdevice"),
-        ),
-        (
-            DEVICE,
-            Kind::DeviceSilent,
-            "is not responding",
-            advice!("Check that corosync-qdevice is running there and can reach its server"),
-        ),
-        (
-            DEVICE | DEVICE_ALIVE,
-            Kind::DeviceNotVoting,
-            "is not voting",
-            advice!("It votes for another partition, or has lost its server: corosync-qdevice-tool -s"),
-        ),
+        (0, Kind::DeviceMissing, "is not registered", Advice::new(Remedy::InstallDevice)),
+        (DEVICE, Kind::DeviceSilent, "is not responding", Advice::new(Remedy::CheckDevice)),
+        (DEVICE | DEVICE_ALIVE, Kind::DeviceNotVoting, "is not voting", Advice::new(Remedy::CheckDeviceVote)),
     ];
     let problem = |(state, kind, words, advice): (u32, Kind, &str, Advice)| {
         let nodes = flags().filter(|(_, flags)| flags & (DEVICE | DEVICE_ALIVE | DEVICE_VOTES) == state);
@@ -296,8 +276,6 @@ fn unstable(cluster: &Cluster<'_>) -> Option<Problem> {
         views.entry(&finding.peers).or_default().push(finding);
     }
     let (lost, findings) = views.into_iter().min_by_key(|(lost, findings)| (Reverse(findings.len()), lost.len()))?;
-    let advice = advice!(
-        "evensong history shows each change. Check for packet loss, a flapping link, and overloaded or crashing nodes"
-    );
+    let advice = Advice::new(Remedy::CheckUnstableMembers);
     Some(Problem::new(Kind::Unstable, lost, &findings[0].detail, advice))
 }

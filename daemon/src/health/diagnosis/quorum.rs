@@ -6,7 +6,7 @@
 use evensong_core::service::votequorum::info_flag;
 use evensong_proto::votequorum::Info;
 
-use super::advice::{advice, Advice};
+use super::advice::{Advice, Remedy};
 use super::{Cluster, Problem, Severity};
 use crate::health::summary::Kind;
 
@@ -19,7 +19,7 @@ pub fn problem(cluster: &Cluster<'_>) -> Option<Problem> {
         return None;
     }
     let (what, advice) = if cluster.is_isolated() {
-        ("this node is isolated".to_owned(), advice!("Repair the local fault below"))
+        ("this node is isolated".to_owned(), Advice::new(Remedy::RepairLocalFault))
     } else if let Some(withheld) = &cluster.withheld {
         (withheld.what.clone(), Advice::passed_on(withheld.advice))
     } else if let Some(holder) = cluster.awaited_tie_breaker {
@@ -89,7 +89,7 @@ impl Tally {
         }
         // The ring is synchronizing, or this node may be cut off. No change of the votes would help.
         let what = format!("{present} of {expected} votes would suffice, but the ring has not confirmed them");
-        (what, advice!("If this lasts, repair the problem below that holds up the ring"))
+        (what, Advice::new(Remedy::RepairStalledRing))
     }
 
     fn advice(self) -> Advice {
@@ -100,37 +100,26 @@ impl Tally {
         let commands = self.commands(change);
         let ways_out = if self.has_absent_nodes {
             let voters = if self.uncast > 0 { "nodes or the quorum device" } else { "nodes" };
-            advice!(
-                "Bring {voters} back online. Only if the absent nodes are confirmed powered off, run `{commands}`: \
-                 if they run without contact to this ring, both sides can have quorum"
-            )
+            Advice::new(Remedy::RestoreVoters { voters: &voters, commands: &commands })
         } else {
-            advice!("Bring the quorum device back online. To continue without it, run `{commands}`")
+            Advice::new(Remedy::RestoreDevice { commands: &commands })
         };
         if change.is_none() {
             return ways_out;
         }
         if self.tracked > 0 {
-            return ways_out.and(advice!(
-                "Undo it with `corosync-cfgtool -R` before they return, or the higher total of votes stays expected"
-            ));
+            return ways_out.and(Advice::new(Remedy::UndoBeforeReturn));
         }
-        ways_out.and(advice!("When the missing votes are back, undo it with `corosync-cfgtool -R`"))
+        ways_out.and(Advice::new(Remedy::UndoAfterReturn))
     }
 
     /// The remedy if every voter is present, so that the expected votes must be too high.
     fn advice_for_complete_ring(self) -> Advice {
         let present = self.present;
         if self.tracked > present {
-            return advice!(
-                "All listed nodes are present, but the votes of removed ones are still tracked. Stop the daemons, \
-                 delete the file expected_votes in each state directory, and start them"
-            );
+            return Advice::new(Remedy::ResetTrackedVotes);
         }
-        advice!(
-            "All listed nodes are present. Set quorum.expected_votes to {present} in all files, or remove it, and \
-             run `corosync-cfgtool -R`"
-        )
+        Advice::new(Remedy::CorrectExpectedVotes { present: &present })
     }
 
     /// The change of the votes that the ring needs, if any. Lower expected votes are preferred, because they rise again

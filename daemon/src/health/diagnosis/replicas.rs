@@ -2,7 +2,7 @@
 
 use evensong_proto::replica::{RETRYING, WAITING};
 
-use super::advice::{advice, Advice};
+use super::advice::{Advice, Remedy};
 use super::{Cluster, Problem};
 use crate::health::replicas::Replica;
 use crate::health::summary::Kind;
@@ -40,7 +40,7 @@ fn conditions(replica: &Replica) -> String {
 }
 
 fn remedy() -> Advice {
-    advice!("Repair any problem above first. Then start or repair the replicas that the group needs")
+    Advice::new(Remedy::RepairReplicas)
 }
 
 #[cfg(test)]

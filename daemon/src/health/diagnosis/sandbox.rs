@@ -1,7 +1,7 @@
 //! The advice in `evensong sandbox`. Its nodes have no service manager, cables or firewalls: they fail and return
 //! through its subcommands.
 
-use super::advice::advice;
+use super::advice::{Advice, Remedy};
 use super::Problem;
 use crate::health::summary::Kind;
 
@@ -13,8 +13,10 @@ pub fn advise(problem: Problem) -> Problem {
         _ => format!("evensong sandbox {verb} NODE"),
     };
     let advice = match problem.kind {
-        Kind::Killed | Kind::Stopped | Kind::Crashed => advice!("To bring it back, run: {}", command("restart")),
-        Kind::Frozen => advice!("To let it continue, run: {}", command("resume")),
+        Kind::Killed | Kind::Stopped | Kind::Crashed => {
+            Advice::new(Remedy::RestartSandboxNode { command: &command("restart") })
+        }
+        Kind::Frozen => Advice::new(Remedy::ResumeSandboxNode { command: &command("resume") }),
         Kind::Silent
         | Kind::NoContact
         | Kind::NeverSeen
@@ -22,7 +24,7 @@ pub fn advise(problem: Problem) -> Problem {
         | Kind::OneWay
         | Kind::LinkDown => {
             let [resume, restart] = ["resume", "restart"].map(command);
-            advice!("After a split, run: evensong sandbox heal. After a pause: {resume}. After a kill: {restart}")
+            Advice::new(Remedy::RepairSandbox { resume: &resume, restart: &restart })
         }
         _ => return problem,
     };
