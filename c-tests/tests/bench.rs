@@ -1,16 +1,15 @@
 //! Runs the benchmark programs of `tools/bench/c` with tiny inputs.
 //!
 //! The tests check that the output has the format that scripts and the benchmark tool parse, that no message is lost,
-//! that failures are reported, and that no process is left behind. "Classic" output is the text format of the
-//! benchmark's namesake, such as corosync's cpgbench. `-j` prints JSON instead, and `-J` prints both.
+//! and that failures are reported. "Classic" output is the text format of the benchmark's namesake, such as corosync's
+//! cpgbench. `-j` prints JSON instead, and `-J` prints both.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use c_tests::compile::{compile, source, Against};
 use c_tests::generation::{AbiSource, EVS};
 use c_tests::{Daemon, Finished};
-use nix::sys::signal::Signal;
 
 fn program(name: &str) -> PathBuf {
     compile(&source(&format!("../../tools/bench/c/{name}.c")), Against::Staged)
@@ -159,32 +158,6 @@ fn series_have_the_classic_sizes() {
 }
 
 #[test]
-fn many_processes_are_all_served() {
-    let daemon = Daemon::start();
-    for (arguments, size) in [("-p 6 -g 3 -t 0.2 -s 64 -j", 64.0), ("-p 4 -g 1 -t 0.2 -s 1400 -j", 1400.0)] {
-        let done = run(&daemon, "cpgmulti", arguments);
-        let line = &done.expect_success().stdout;
-        assert_eq!(number(line, "size"), size);
-        assert_eq!(number(line, "delivered"), number(line, "writes"), "{line}");
-        let (least, most) = (number(line, "min"), number(line, "max"));
-        assert!(0.0 < least && least <= number(line, "median") && number(line, "median") <= most, "{line}");
-        assert!((number(line, "min_over_max") - least / most).abs() < 0.001, "{line}");
-        assert!(number(line, "min_over_median") <= 1.0, "{line}");
-    }
-}
-
-#[test]
-fn cpgbeside_prints_text_and_json_for_a_group_beside_a_blocked_one() {
-    let daemon = Daemon::start();
-    let done = run(&daemon, "cpgbeside", "-t 0.3 -s 1400 -J");
-    let lines: Vec<&str> = done.expect_success().stdout.lines().collect();
-    assert!(lines.len() == 2 && lines[0].contains(" messages received  1400 bytes per write "), "{lines:?}");
-    let (before, beside) = (number(lines[1], "before"), number(lines[1], "per_second"));
-    assert!(before > 0.0 && beside > 0.0, "{}", lines[1]);
-    assert!((number(lines[1], "kept") - beside / before).abs() < 0.001, "{}", lines[1]);
-}
-
-#[test]
 fn plainloop_built_against_corosync_verifies_every_byte() {
     if !std::path::Path::new("/usr/include/corosync/cpg.h").exists() {
         return c_tests::corosync::skip_without_corosync("corosync's headers are not installed");
@@ -200,39 +173,15 @@ fn plainloop_built_against_corosync_verifies_every_byte() {
 #[test]
 fn failures_are_reported_with_an_exit_status() {
     let mut daemon = Daemon::start();
-    let long = daemon.client(&program("cpgbench")).args(["-t", "30", "-s", "64"]).spawn();
-    let many = daemon.client(&program("cpgmulti")).args(["-t", "30", "-p", "3", "-g", "3"]).spawn();
+    let mut running = daemon.client(&program("cpgbench")).args(["-t", "30", "-s", "64"]).spawn();
     std::thread::sleep(Duration::from_millis(300));
     daemon.kill();
-    for mut running in [long, many] {
-        let status = running.wait_within(Duration::from_secs(60)).expect("the benchmark exits when the daemon is gone");
-        assert_eq!(status.code(), Some(1));
-        assert!(running.stderr_text().contains("CS_ERR_LIBRARY"), "{}", running.stderr_text());
-    }
+    let status = running.wait_within(Duration::from_secs(60)).expect("the benchmark exits when the daemon is gone");
+    assert_eq!(status.code(), Some(1));
+    assert!(running.stderr_text().contains("CS_ERR_LIBRARY"), "{}", running.stderr_text());
     let done = run(&daemon, "cpgbench", "-t 0.1");
     assert_eq!(done.code(), Some(1));
     for wrong in ["-t x", "-s 1,,2", "-s -5", "-S tens", "-q", "more"] {
         assert_eq!(run(&daemon, "cpgbench", wrong).code(), Some(2), "{wrong}");
     }
-}
-
-#[test]
-fn an_interrupted_cpgmulti_leaves_no_process_behind() {
-    let daemon = Daemon::start();
-    let mut cpgmulti = daemon.client(&program("cpgmulti")).args(["-t", "30", "-p", "8", "-g", "2"]).spawn();
-    let children = format!("/proc/{0}/task/{0}/children", cpgmulti.pid());
-    let deadline = Instant::now() + Duration::from_secs(60);
-    let mut pids: Vec<String> = Vec::new();
-    while pids.len() < 8 {
-        assert!(Instant::now() < deadline, "cpgmulti did not start eight processes");
-        pids = std::fs::read_to_string(&children)
-            .unwrap_or_default()
-            .split_whitespace()
-            .map(|pid| format!("/proc/{pid}"))
-            .collect();
-    }
-    assert!(cpgmulti.signal(Signal::SIGTERM));
-    let status = cpgmulti.wait_within(Duration::from_secs(60)).expect("cpgmulti exits");
-    assert!(!status.success());
-    assert!(pids.iter().all(|pid| !std::path::Path::new(pid).exists()), "cpgmulti did not reap all its children");
 }

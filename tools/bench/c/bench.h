@@ -10,8 +10,8 @@
  *    -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
  *                     thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
  *    -d               stop the clock at the last delivery, not the last write
- *                     (cpgbench, cpgbenchzc, cpgbeside, evsbench and evtbench)
- *    -u SECONDS       an unreported warm-up before each size (not in chatbench, cpgbeside, cpgflood and cpgmulti)
+ *                     (cpgbench, cpgbenchzc and evsbench)
+ *    -u SECONDS       an unreported warm-up before each size (not in chatbench and cpgflood)
  *    -j               print one JSON line per size instead of the classic line
  *    -J               print both lines
  *    -h, --help       print the options

@@ -1,14 +1,15 @@
 /*
- * replicabench NAME SECONDS - the rate of pipelined updates through libevensong_replica, as one line of JSON.
+ * replicabench SECONDS NAME - the rate of pipelined updates through libevensong_replica, as one line of JSON.
  *
- * It has the state, the update and the window of `evensong-clientbench update`, and joins the replicas of
- * `evensong-clientbench hold`. Like that program, it first sends single updates for SECONDS.
+ * It has the state, the update and the loop of `evensong-updatebench replica --outstanding 512`, and joins the replicas
+ * of `evensong-updatebench hold`.
  */
 #include <evensong/replica.h>
 
 #include "bench.h"
 
 #define WINDOW 512
+#define WARM_UP_SECONDS 0.1
 
 static const struct bench_options bench = { .program = "replicabench" };
 /* The state: a value that each update replaces. */
@@ -62,29 +63,36 @@ static void drain(evensong_replica_handle_t handle, int left)
 		must(evensong_replica_dispatch(handle, CS_DISPATCH_ONE));
 }
 
+/* Starts WINDOW updates, and for `seconds` another for each that succeeds. Returns the updates per second. */
+static double send_updates(evensong_replica_handle_t handle, double seconds)
+{
+	double start = bench_now();
+	char update[sizeof(value)];
+	uint64_t count;
+
+	memset(update, 7, sizeof(update));
+	for (count = 0; bench_now() - start < seconds; count++) {
+		must(evensong_replica_submit(handle, update, sizeof(update), on_done, NULL));
+		outstanding++;
+		drain(handle, WINDOW - 1);
+	}
+	drain(handle, 0);
+	return (double)count / (bench_now() - start);
+}
+
 int main(int argc, char **argv)
 {
 	evensong_replica_options_t options = { .size = sizeof(options), .apply = apply, .snapshot = snapshot,
 		.restore = restore, .loss = accept_loss };
-	double seconds = argc == 3 ? atof(argv[2]) : 0, start;
+	double seconds = argc == 3 ? atof(argv[1]) : 0;
 	evensong_replica_handle_t handle;
-	char update[sizeof(value)];
-	uint64_t count = 0;
 
 	if (!(seconds > 0))
-		bench_fail(&bench, "the arguments are NAME SECONDS");
-	memset(update, 7, sizeof(update));
-	must(evensong_replica_initialize(&handle, argv[1], &options));
+		bench_fail(&bench, "the arguments are SECONDS NAME");
+	must(evensong_replica_initialize(&handle, argv[2], &options));
 	must(evensong_replica_wait_ready(handle, 60000));
-	for (start = bench_now(); bench_now() - start < seconds;)
-		must(evensong_replica_update(handle, update, sizeof(update), NULL, 0, NULL));
-	for (start = bench_now(); bench_now() - start < seconds; count++) {
-		must(evensong_replica_submit(handle, update, sizeof(update), on_done, NULL));
-		if (++outstanding == WINDOW)
-			drain(handle, WINDOW - WINDOW / 4);
-	}
-	drain(handle, 0);
-	printf("{\"per_second\": %f}\n", (double)count / (bench_now() - start));
+	send_updates(handle, WARM_UP_SECONDS);
+	printf("{\"per_second\": %f}\n", send_updates(handle, seconds));
 	must(evensong_replica_finalize(handle));
 	return 0;
 }

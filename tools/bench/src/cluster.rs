@@ -7,6 +7,7 @@ use evensong_lab::lab::{Config, Engine, Lab};
 use serde_json::Value;
 
 use crate::latency;
+use crate::report::{Facts, Report};
 use crate::session::Session;
 
 /// The size of the ring.
@@ -15,11 +16,29 @@ pub const NODES: usize = 3;
 /// A kind of daemon and its name in the report.
 pub type Daemon = (&'static str, Engine);
 
-/// The result of one throughput run.
-pub struct Flood {
-    pub per_second: f64,
-    /// CPU time of all daemons per message, in microseconds.
-    pub cpu_us: f64,
+/// The daemons to measure, with their names in the report.
+pub fn engines(compare: bool) -> Vec<Daemon> {
+    let mut kinds = vec![("evensong", Engine::Evensong)];
+    if compare && Engine::Corosync.is_installed() {
+        kinds.push(("corosync", Engine::Corosync));
+    }
+    kinds
+}
+
+/// Records version and scheduling class of the daemon that runs in a lab.
+pub fn record_daemon(report: &mut Report, name: &str, engine: Engine, lab: &Lab) {
+    report.compared |= engine == Engine::Corosync;
+    report.daemons.entry(name.to_owned()).or_insert_with(|| Facts {
+        version: lab
+            .node(1)
+            .shell(&format!("{} -v", engine.path().display()))
+            .lines()
+            .next()
+            .map(str::to_owned)
+            .unwrap_or_default(),
+        scheduling: crate::process::scheduling(lab.node(1).pid()).unwrap_or_default(),
+        library: String::new(),
+    });
 }
 
 /// A formed ring of one kind of daemon.
@@ -43,23 +62,20 @@ impl Cluster {
             clusters.push(Cluster { name, engine, lab, floods: Cell::new(0) });
         }
         for Cluster { lab, .. } in &clusters {
-            lab.nodes().iter().for_each(|node| node.ready());
+            for node in lab.nodes() {
+                node.ready();
+            }
             lab.wait_for_ring(&Vec::from_iter(1..=NODES));
         }
         Ok(clusters)
     }
 
-    /// CPU seconds that all daemons have used.
-    pub fn processor_time(&self) -> f64 {
-        self.lab.nodes().iter().map(|node| node.processor_time().as_secs_f64()).sum()
-    }
-
-    /// Runs `ringbench` on every node.
-    pub fn flood(&self, session: &Session, senders: u32, size: usize, seconds: f64) -> Result<Flood, String> {
+    /// Runs `ringbench` on every node, of which the first sends. Returns the messages per second.
+    pub fn flood(&self, session: &Session, size: usize, seconds: f64) -> Result<f64, String> {
         let group = self.floods.replace(self.floods.get() + 1);
         let call = |number: usize| {
             let arguments = format!(
-                "-i {} -n {NODES} -k {senders} -g run{group} {} -s {size} -j",
+                "-i {} -n {NODES} -k 1 -g run{group} {} -s {size} -j",
                 number - 1,
                 crate::target::duration(seconds)
             );
@@ -67,16 +83,11 @@ impl Cluster {
             program.args(arguments.split(' ')).timeout(Duration::from_secs_f64(seconds * 4.0 + 60.0))
         };
         let others: Vec<evensong_lab::Running> = (2..=NODES).map(|number| call(number).spawn()).collect();
-        let before = self.processor_time();
         let leader = call(1).run();
-        let used = self.processor_time() - before;
         let value = leader.stdout.lines().find_map(|line| serde_json::from_str::<Value>(line).ok());
         let stderr_text: String = others.iter().map(|other| other.stderr_text()).collect();
-        let figure = |field: &str| value.as_ref().and_then(|value| value[field].as_f64());
-        match (leader.code(), figure("per_second"), figure("delivered")) {
-            (Some(0), Some(per_second), Some(count)) if stderr_text.is_empty() => {
-                Ok(Flood { per_second, cpu_us: used * 1e6 / count.max(1.0) })
-            }
+        match (leader.code(), value.and_then(|value| value["per_second"].as_f64())) {
+            (Some(0), Some(per_second)) if stderr_text.is_empty() => Ok(per_second),
             _ => Err(format!("{}{stderr_text}", leader.stderr).trim().to_owned()),
         }
     }

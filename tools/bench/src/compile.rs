@@ -26,26 +26,21 @@ pub const OLD_EVS: [(&str, u32, &str, &str); 2] =
 /// The build of evsbench that speaks the IPC protocol of the statically linked clients of 2005.
 pub const STATIC_EVS: &str = "evsbench-static";
 
-/// Programs that need the SA Forum libraries, which a baseline build may lack.
-pub const SAF: [&str; 2] = ["ckptbench", "evtbench"];
-
 /// The program that needs libevensong_replica, which a baseline build may lack.
 pub const REPLICA: &str = "replicabench";
 
-/// Builds the optimized program of a package in this workspace.
-pub fn rust_program(package: &str) -> Result<PathBuf, String> {
-    rust_binary(package, package)
-}
+/// The benchmark's client for the Rust crate and for etcd.
+pub const RUST_CLIENT: &str = "evensong-updatebench";
 
-/// The same for a package that has several programs.
-pub fn rust_binary(package: &str, name: &str) -> Result<PathBuf, String> {
+/// Builds [`RUST_CLIENT`] with optimization.
+pub fn rust_client() -> Result<PathBuf, String> {
     let mut cargo = std::process::Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["build", "-q", "--release", "-p", package, "--bin", name]);
+    cargo.args(["build", "-q", "--release", "-p", env!("CARGO_PKG_NAME"), "--bin", RUST_CLIENT]);
     let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status();
     if !status.map_err(|e| format!("cargo: {e}"))?.success() {
-        return Err(format!("cargo could not build {name}; see its errors above"));
+        return Err(format!("cargo could not build {RUST_CLIENT}; see its errors above"));
     }
-    Ok(std::env::current_exe().map_err(|e| e.to_string())?.with_file_name("../release").join(name))
+    Ok(std::env::current_exe().map_err(|e| e.to_string())?.with_file_name("../release").join(RUST_CLIENT))
 }
 
 /// Compiles `<sources>/<name>.c` into `<into>/<name>`. The names in `OLD_EVS` and `STATIC_EVS` have no source file of
@@ -66,9 +61,6 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
         (Headers::Staged(usr), None) => {
             command.arg("-I").arg(usr.join("include")).arg("-L").arg(usr.join("lib"));
             command.args(["-lcpg", "-levs", "-lcorosync_common"]);
-            if SAF.contains(&name) {
-                command.args(["-lSaCkpt", "-lSaClm", "-lSaEvt"]);
-            }
             command.args((name == REPLICA).then_some("-levensong_replica"));
         }
         (Headers::None(options), _) => {

@@ -8,7 +8,7 @@ use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
 use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
-use crate::{ring, table};
+use crate::{cluster, table};
 
 pub const SPEC: Spec = Spec {
     key: "knet",
@@ -116,14 +116,14 @@ enum Test {
 
 impl Test {
     fn run(self, cluster: &Cluster, session: &Session, seconds: f64) -> Result<f64, String> {
-        let rate = |size| cluster.flood(session, 1, size, seconds).map(|flood| flood.per_second);
+        let rate = |size| cluster.flood(session, size, seconds);
         let lab = &cluster.lab;
         match self {
             Test::Rate(size) => rate(size),
             Test::RoundTrip => cluster.round_trips(session, seconds)?["p50_us"].as_f64().ok_or("no result".into()),
             Test::PeakRss => {
                 for size in [64, 40_000] {
-                    cluster.flood(session, 1, size, seconds.min(0.4))?;
+                    cluster.flood(session, size, seconds.min(0.4))?;
                 }
                 crate::process::peak_resident_kib(lab.node(1).pid()).ok_or("the daemon exited".into())
             }
@@ -145,8 +145,8 @@ impl Test {
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     for suite in SUITES.iter().take(if extent.is_selective() { 1 } else { SUITES.len() }) {
         let clusters =
-            suite.form(ring::engines(session.compare).into_iter().map(|daemon| (daemon, Config::default())))?;
-        clusters.iter().for_each(|cluster| ring::record_daemon(report, cluster.name, cluster.engine, &cluster.lab));
+            suite.form(cluster::engines(session.compare).into_iter().map(|daemon| (daemon, Config::default())))?;
+        clusters.iter().for_each(|cluster| cluster::record_daemon(report, cluster.name, cluster.engine, &cluster.lab));
         for (test, mut row, goal) in suite.rows(extent) {
             for cluster in (0..extent.runs).flat_map(|_| &clusters) {
                 session.interrupt.check()?;

@@ -9,7 +9,7 @@ use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
 use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
-use crate::{ring, table};
+use crate::{cluster, table};
 
 pub const SPEC: Spec = Spec {
     key: "libqb",
@@ -31,7 +31,7 @@ fn row_name(ring: &str, size: usize) -> String {
 
 /// Measures and adds the rows. A failed run adds a note to the report instead of a sample.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    let engines = ring::engines(session.compare);
+    let engines = cluster::engines(session.compare);
     for (nodes, ring) in RINGS.into_iter().skip(extent.is_selective().into()) {
         let labs: Vec<Lab> = engines.iter().map(|(_, engine)| form(nodes, *engine)).collect::<Result<_, _>>()?;
         for size in SIZES {
@@ -39,7 +39,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             for (&(name, engine), lab) in (0..extent.runs).flat_map(|_| engines.iter().zip(&labs)) {
                 session.interrupt.check()?;
                 session.screen.now(&format!("{name} {}", row.name));
-                ring::record_daemon(report, name, engine, lab);
+                cluster::record_daemon(report, name, engine, lab);
                 match rate(session, lab, size, extent.seconds) {
                     Ok(rate) if engine == Engine::Evensong => row.ours.push(rate),
                     Ok(rate) => row.reference.push(rate),

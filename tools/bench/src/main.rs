@@ -33,9 +33,7 @@ mod reference;
 mod replica;
 mod report;
 mod resources;
-mod ring;
 mod rust;
-mod saf;
 mod sandbox;
 mod scale;
 mod screen;
@@ -47,7 +45,6 @@ mod side;
 mod summary;
 mod table;
 mod target;
-mod workers;
 mod zc;
 
 use clap::{Parser, ValueEnum};
@@ -379,7 +376,7 @@ fn compile_programs(root: &Path, session: &Session, build: Build, names: &[&str]
     let Some(usr) = session.side(build).ok().and_then(Side::usr) else { return Ok(()) };
     let programs = &session.programs_of(build);
     for name in ["cpgbench"].iter().chain(names).filter(|name| !programs.join(name).exists()) {
-        if build == Build::Baseline && (compile::SAF.contains(name) || *name == compile::REPLICA) {
+        if build == Build::Baseline && *name == compile::REPLICA {
             continue;
         }
         let headers = if *name == "plainloop" { Headers::System } else { Headers::Staged(usr) };

@@ -14,7 +14,7 @@ use crate::report::{Report, Row};
 use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
 use crate::target::duration;
-use crate::{latency, ring, table};
+use crate::{cluster, latency, table};
 
 pub const SPEC: Spec = Spec {
     key: "network",
@@ -99,13 +99,13 @@ impl Scenario {
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     for scenario in Scenario::all(extent) {
         let mut rows = scenario.rows();
-        for (name, engine) in ring::engines(session.compare).repeat(extent.runs) {
+        for (name, engine) in cluster::engines(session.compare).repeat(extent.runs) {
             session.interrupt.check()?;
             session.screen.now(&format!("{name} {}", scenario.name()));
             let lab = Lab::build(NODES, 1500)?;
             lab.configure(Config::default().realtime());
             lab.form(&[engine; NODES]);
-            ring::record_daemon(report, name, engine, &lab);
+            cluster::record_daemon(report, name, engine, &lab);
             let run = Run { session, lab, seconds: extent.seconds };
             let results = match scenario {
                 Scenario::Shaped(mbit, queue) => run.shaped(mbit, queue),

@@ -29,17 +29,6 @@ pub const SERIES_SPEC: Spec = Spec {
     measure: |session, extent, report| session.run(&series(extent), report),
 };
 
-pub const MULTI_SPEC: Spec = Spec {
-    key: "multi",
-    title: "cpgmulti: many processes, many groups",
-    programs: &["cpgmulti", "cpgbeside"],
-    needs: &[],
-    run_plans: [RunPlan(1, 0.3, 8.0), RunPlan(1, 0.7, 13.0), RunPlan(5, 2.0, 130.0), RunPlan(5, 3.0, 180.0)],
-    all_cases_by_default: false,
-    axis: None,
-    measure: |session, extent, report| session.run(&many(extent), report),
-};
-
 pub const LAT_SPEC: Spec = Spec {
     key: "lat",
     title: "cpglat: round trip of 100 bytes, one message outstanding",
@@ -162,10 +151,6 @@ fn series(extent: Extent) -> Vec<Test> {
     sizes.map(|size| throughput(Section::Series, "cpgbench", size, extent, Goal::None)).collect()
 }
 
-fn many(extent: Extent) -> [Test; 4] {
-    [multi(64, 10, 10, extent), multi(1400, 10, 10, extent), multi(64, 200, 20, extent), beside(1400, extent)]
-}
-
 fn throughput(section: Section, program: &'static str, size: usize, extent: Extent, goal: Goal) -> Test {
     // `-j` prints only JSON, and `-J` also a text line for the user. The section `plain` has too many runs to show a
     // line for each.
@@ -194,49 +179,6 @@ fn plain(size: usize, extent: Extent) -> Vec<Test> {
         [throughput(Section::Plain, "plainloop", size, once, Goal::None), bench]
     };
     (0..extent.runs).flat_map(pair).collect()
-}
-
-fn multi(size: usize, processes: usize, groups: usize, extent: Extent) -> Test {
-    let is_large = processes > 10;
-    let of = |row: &str| format!("{processes} processes, {groups} groups, {size} B: {row}");
-    let sum_goal = if is_large { Goal::None } else { Goal::RatioAtLeast { must: 15.0, aim: 25.0 } };
-    let fairness = if is_large {
-        ("min_over_median", "slowest/median client", Goal::None)
-    } else {
-        ("min_over_max", "slowest/fastest client", Goal::ValueAtLeast(0.6))
-    };
-    Test {
-        section: Section::Multi,
-        program: "cpgmulti",
-        arguments: words(&format!("-t {} -s {size} -p {processes} -g {groups} -J", extent.seconds)),
-        seconds: extent.seconds + processes as f64 * 0.01,
-        runs: extent.runs,
-        figures: vec![
-            Figure { field: "per_second", row: of("sum"), unit: "msg/s", goal: sum_goal },
-            Figure { field: fairness.0, row: of(fairness.1), unit: "", goal: fairness.2 },
-        ],
-        size: None,
-    }
-}
-
-/// Measures the throughput of a cpg group while a member of another group has stopped reading. The run is short, so
-/// that the daemon does not disconnect that member.
-fn beside(size: usize, extent: Extent) -> Test {
-    let seconds = extent.seconds.min(3.0);
-    Test {
-        section: Section::Multi,
-        program: "cpgbeside",
-        arguments: words(&format!("-t {seconds} -s {size} -J")),
-        seconds: seconds * 2.0 + 0.5,
-        runs: extent.runs,
-        figures: vec![Figure {
-            field: "kept",
-            row: format!("{size} B beside a group whose member stops reading: rate kept"),
-            unit: "",
-            goal: Goal::ValueAtLeast(0.9),
-        }],
-        size: None,
-    }
 }
 
 fn latency(mode: &'static str, extent: Extent) -> Test {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use evensong_lab::lab::Config;
 use evensong_lab::Running;
 
-use crate::compile::REPLICA;
+use crate::compile::{REPLICA, RUST_CLIENT};
 use crate::directories::{Directories, TMPFS};
 use crate::etcd::{self, Etcd};
 use crate::knet::ENCRYPTED;
@@ -28,15 +28,17 @@ pub const SPEC: Spec = Spec {
     measure,
 };
 
-const CLIENT: &str = "evensong-clientbench";
 const SIZES: [usize; 2] = [64, 1400];
 const SNAPSHOT_BYTES: usize = 100_000_000;
 /// The message size at which the ring's bulk throughput is measured, as the reference for a snapshot transfer.
 const BULK: usize = 262_144;
+/// The updates in flight while pipelining. `replicabench.c` has the same number.
+const WINDOW: usize = 512;
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    let (built, link) = (crate::compile::rust_program(CLIENT)?, session.program(CLIENT));
+    let built = crate::compile::rust_client()?;
+    let link = session.program(RUST_CLIENT);
     std::os::unix::fs::symlink(built, &link).map_err(|e| format!("{}: {e}", link.display()))?;
     if session.selects("one node") {
         let single = Target::form(session, &[Build::Evensong], 1, &Config::default())?.remove(0);
@@ -60,16 +62,20 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
 }
 
 fn run_client(target: &Target, arguments: &str, fields: &[&str]) -> Result<Vec<f64>, String> {
-    run(target, &format!("{CLIENT} {arguments}"), fields)
+    run(target, &format!("{RUST_CLIENT} {arguments}"), fields)
 }
 
-/// Runs a program on node 1, and returns these fields of its result.
+/// Runs a program on node 1, and returns one field from each line of its results.
 fn run(target: &Target, line: &str, fields: &[&str]) -> Result<Vec<f64>, String> {
     // `Target::run` waits for twice the given time plus 60 s. With a quarter of `TIMEOUT` (30 s), it waits for
     // `TIMEOUT` in all.
     let values = target.run("crate", line, TIMEOUT.as_secs_f64() / 4.0)?;
-    let figure = |field: &&str| values.first().and_then(|value| value[field].as_f64()).ok_or(format!("no {field}"));
-    fields.iter().map(figure).collect()
+    let mut figures = Vec::new();
+    for (index, field) in fields.iter().enumerate() {
+        let figure = values.get(index).and_then(|value| value[field].as_f64());
+        figures.push(figure.ok_or(format!("no {field}"))?);
+    }
+    Ok(figures)
 }
 
 fn floods(session: &Session, target: &Target, case: &str, extent: Extent, report: &mut Report) -> Result<(), String> {
@@ -82,7 +88,9 @@ fn floods(session: &Session, target: &Target, case: &str, extent: Extent, report
                 target.rates("libcpg", "cpgbench", &[size], extent.seconds)
             })?;
         }
-        rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.9, aim: 1.0 }, report));
+        for row in rows {
+            session.add(row, Goal::RatioAtLeast { must: 0.9, aim: 1.0 }, report);
+        }
     }
     Ok(())
 }
@@ -91,7 +99,8 @@ fn floods(session: &Session, target: &Target, case: &str, extent: Extent, report
 /// group's name.
 fn start_replicas(session: &Session, target: &Target, bytes: usize) -> Result<(Vec<Running>, String), String> {
     let name = session.new_group();
-    let spawn = |node| target.client(node, &format!("{CLIENT} hold {name} {bytes}")).timeout(TIMEOUT).spawn();
+    let spawn =
+        |node| target.client(node, &format!("{RUST_CLIENT} hold {name} --state {bytes}")).timeout(TIMEOUT).spawn();
     let mut replicas = Vec::from([2, 3].map(spawn));
     for replica in &mut replicas {
         replica.line_within(TIMEOUT).ok_or_else(|| format!("no replica: {}", replica.stderr_text().trim()))?;
@@ -112,7 +121,9 @@ fn snapshot(session: &Session, target: &Target, extent: Extent, report: &mut Rep
         })?;
     }
     // Unlike bulk messages, a snapshot is first copied out of the state, and both sides fault in 100 MB of new memory.
-    rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.4, aim: 0.6 }, report));
+    for row in rows {
+        session.add(row, Goal::RatioAtLeast { must: 0.4, aim: 0.6 }, report);
+    }
     Ok(())
 }
 
@@ -127,7 +138,8 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
     for _ in 0..extent.runs {
         session.sample(&mut rows, Column::Ours, report, || {
             let (_replicas, name) = start_replicas(session, target, 0)?;
-            run_client(target, &format!("update {name} {}", extent.seconds), &["p50_us", "per_second"])
+            let arguments = format!("replica {name} --seconds {} --outstanding 1,{WINDOW}", extent.seconds);
+            run_client(target, &arguments, &["p50_us", "per_second"])
         })?;
         session.sample(&mut rows[..1], Column::Reference, report, || {
             let line = format!("cpglat -m poll -a -s 100 -j {}", crate::target::duration(extent.seconds));
@@ -140,7 +152,8 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
                 let lab = target.lab().ok_or("no lab")?;
                 let directories = Directories::create(lab, Path::new(TMPFS))?;
                 let etcd = Etcd::start(lab, &directories)?;
-                let arguments = format!("etcd {} {}", etcd::client_address(etcd.leader()?), extent.seconds);
+                let address = etcd::client_address(etcd.leader()?);
+                let arguments = format!("etcd {address} --seconds {} --outstanding {WINDOW}", extent.seconds);
                 run_client(target, &arguments, &["per_second"])
             })?;
         }
@@ -154,14 +167,18 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
 /// The sender uses libevensong_replica or the crate. The other two replicas are the same in both cases.
 fn updates_from_c(session: &Session, target: &Target, extent: Extent, report: &mut Report) -> Result<(), String> {
     let mut rows = [Row::new(SPEC.key, "512 pipelined updates of 100 B from C", "msg/s", "Rust")];
+    let in_c = format!("{REPLICA} {}", extent.seconds);
+    let in_rust = format!("{RUST_CLIENT} replica --seconds {} --outstanding {WINDOW}", extent.seconds);
     for _ in 0..extent.runs {
-        for (column, sender) in [(Column::Ours, REPLICA), (Column::Reference, &format!("{CLIENT} update"))] {
+        for (column, sender) in [(Column::Ours, &in_c), (Column::Reference, &in_rust)] {
             session.sample(&mut rows, column, report, || {
                 let (_replicas, name) = start_replicas(session, target, 0)?;
-                run(target, &format!("{sender} {name} {}", extent.seconds), &["per_second"])
+                run(target, &format!("{sender} {name}"), &["per_second"])
             })?;
         }
     }
-    rows.into_iter().for_each(|row| session.add(row, Goal::RatioAtLeast { must: 0.9, aim: 1.0 }, report));
+    for row in rows {
+        session.add(row, Goal::RatioAtLeast { must: 0.9, aim: 1.0 }, report);
+    }
     Ok(())
 }

@@ -29,24 +29,16 @@ pub enum Section {
     Cpg,
     /// the classic 100 to 1400 byte series
     Series,
-    /// many processes in many groups
-    Multi,
     /// round trips, one message outstanding
     Lat,
     /// a plain send loop compiled with corosync's headers
     Plain,
     /// corosync's own libcpg on both daemons, on one and three nodes
     Libqb,
-    /// three nodes: throughput, latency, packet loss, membership changes
-    Ring,
     /// three nodes: slow links, shallow queues, a light group beside a flood
     Network,
     /// three nodes over knet, with and without encryption
     Knet,
-    /// send workers (totem.threads), on a ring and for a lone sender
-    Workers,
-    /// SA Forum checkpoints and events beside cpg, and state transfer
-    Saf,
     /// the Rust crate beside libcpg, and replicated state beside etcd (part of --full and --publish only)
     Crate,
     /// replicated state beside libraft and etcd, on disk and on tmpfs (part of --full and --publish only)
@@ -71,15 +63,11 @@ impl Section {
             Section::Resources => &crate::resources::SPEC,
             Section::Cpg => &crate::plan::CPG_SPEC,
             Section::Series => &crate::plan::SERIES_SPEC,
-            Section::Multi => &crate::plan::MULTI_SPEC,
             Section::Lat => &crate::plan::LAT_SPEC,
             Section::Plain => &crate::plan::PLAIN_SPEC,
             Section::Libqb => &crate::libqb::SPEC,
-            Section::Ring => &crate::ring::SPEC,
             Section::Network => &crate::network::SPEC,
             Section::Knet => &crate::knet::SPEC,
-            Section::Workers => &crate::workers::SPEC,
-            Section::Saf => &crate::saf::SPEC,
             Section::Crate => &crate::rust::SPEC,
             Section::Replica => &crate::replica::SPEC,
             Section::Shaped => &crate::shaped::SPEC,

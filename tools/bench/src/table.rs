@@ -62,10 +62,17 @@ pub fn summary(row: &Row) -> String {
 /// The whole report as text in the table format of Markdown.
 pub fn markdown(report: &Report) -> String {
     let mut text = head(report);
-    for part in Section::all() {
-        let body = section(report, part);
+    let mut parts = Vec::from_iter(Section::all().map(|part| (part.key(), part.spec().title)));
+    // A saved report can have sections that the benchmark no longer measures.
+    for row in &report.rows {
+        if !parts.iter().any(|(key, _)| *key == row.section) {
+            parts.push((&row.section, &row.section));
+        }
+    }
+    for (key, title) in parts {
+        let body = section(report, key);
         if !body.is_empty() {
-            text += &format!("\n### {}\n{body}", part.spec().title);
+            text += &format!("\n### {title}\n{body}");
         }
     }
     text
@@ -73,16 +80,16 @@ pub fn markdown(report: &Report) -> String {
 
 /// Formats a section: one table for each reference that its rows are compared with, followed by the section's method of
 /// measurement.
-fn section(report: &Report, section: Section) -> String {
-    let rows = || report.rows_of(section.key()).filter(|row| !row.plot_only);
+fn section(report: &Report, key: &str) -> String {
+    let rows = || report.rows_of(key).filter(|row| !row.plot_only);
     let mut text = String::new();
     for reference in distinct(rows().map(|row| &row.reference_name)) {
         text += &table(&Vec::from_iter(rows().filter(|row| row.reference_name == *reference)), &label(reference));
     }
-    if section == Section::Plain {
+    if key == Section::Plain.key() {
         text += &plain_deviation(report);
     }
-    if let Some(record) = report.sections.get(section.key()) {
+    if let Some(record) = report.sections.get(key) {
         let mut origin = format!("commit {}", record.commit);
         if is_from_another_run(report, record) {
             origin += &format!(" on {}", host(report.machine_of(record)));

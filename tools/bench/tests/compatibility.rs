@@ -1,4 +1,4 @@
-//! Tests that the tool can still read benchmark reports of release 0.1.0, and that new reports have all the old fields.
+//! Tests that the tool can read the benchmark reports of all releases, and that new reports have all the old fields.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,6 +27,25 @@ fn an_old_report_opens_with_all_its_results() {
     let done = bench().arg("--table").arg(fixture("bench-compared.json")).run();
     assert!(!results(&old).is_empty());
     assert_eq!(results(&done.expect_success().stdout), results(&old));
+}
+
+/// The report of 0.2.0 has sections that the benchmark no longer measures.
+#[test]
+fn the_published_report_of_each_later_release_opens_with_all_its_rows() {
+    let directory = tempfile::tempdir().expect("a directory");
+    for release in ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"] {
+        let packed = stage::root().join(format!("c-tests/fixtures/bench/{release}.json.gz"));
+        let json = Program::new("gzip").arg("-dc").arg(packed).run().expect_success().stdout.clone();
+        let path = directory.path().join(release);
+        fs::write(&path, &json).expect("a writable directory");
+        let done = bench().arg("--table").arg(&path).run();
+
+        let report: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+        let saved = report["rows"].as_array().expect("rows").iter().filter(|row| row["plot_only"] != true).count();
+        let is_result = |line: &&str| line.starts_with("| ") && !line.starts_with("|  |") && !line.starts_with("| ---");
+        let shown = done.expect_success().stdout.lines().filter(is_result).count();
+        assert!(saved > 0 && shown == saved, "{release}: {shown} of {saved} rows are shown");
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The client of the `replica` section, on three nodes.
+//! The client of the sections `replica` and `crate`, on three nodes.
 
 use std::time::Duration;
 
@@ -36,5 +36,27 @@ fn with_a_directory_every_node_writes_files() {
     assert_eq!(measure(&lab, &["--directory", "/dev/shm/state"]).len(), 2);
     for node in lab.nodes() {
         assert_ne!(node.shell("find /dev/shm/state -type f -size +0"), "", "node {}", node.number());
+    }
+}
+
+#[test]
+fn a_transfer_of_the_state_and_a_flood_are_measured() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.form(&[Engine::Evensong; 3]);
+    let client = |node: usize, line: &str| {
+        lab.node(node).client(env!("CARGO_BIN_EXE_evensong-updatebench")).args(line.split(' '))
+    };
+    let mut holders = [2, 3].map(|node| client(node, "hold test --state 100000").spawn());
+    for holder in &mut holders {
+        holder.expect_line("ready");
+    }
+    let commands = [
+        ("join test", "bytes_per_second"),
+        ("replica --seconds 0.02 --outstanding 512 test", "per_second"),
+        ("flood 0.02 64", "per_second"),
+    ];
+    for (line, field) in commands {
+        let result: Value = serde_json::from_str(&client(1, line).run().expect_success().stdout).expect("JSON");
+        assert!(result[field].as_f64() > Some(0.0), "{line}: {result}");
     }
 }

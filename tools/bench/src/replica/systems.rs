@@ -13,7 +13,6 @@ use crate::etcd::{self, Etcd};
 use crate::session::Session;
 use crate::target::Target;
 
-const CLIENT: &str = "evensong-updatebench";
 const RAFT: &str = "raftbench";
 const RAFT_PORT: u16 = 9000;
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,7 +39,7 @@ pub fn check_installed(system: System) -> Result<(), String> {
 /// Builds the program that sends the updates of an installed system.
 pub fn build_client(session: &Session, system: System) -> Result<PathBuf, String> {
     match system {
-        System::Evensong | System::Etcd => compile::rust_binary(env!("CARGO_PKG_NAME"), CLIENT),
+        System::Evensong | System::Etcd => compile::rust_client(),
         System::Libraft => {
             let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("c");
             // The program needs only the error codes of evensong's headers, which `bench.h` includes.

@@ -1,9 +1,10 @@
-//! The client of the benchmark's `replica` section, which sends updates to evensong's `Replica` or to etcd.
+//! The Rust client of the benchmark's sections `replica` and `crate`. It sends updates to evensong's `Replica` or to
+//! etcd, transfers a state, or floods a group.
 //!
 //! `tools/bench/c/raftbench.c` has the same loop for libraft, and prints the same lines of JSON.
 
-#[path = "../../../clientbench/src/etcd.rs"]
 mod etcd;
+mod flood;
 
 use std::collections::VecDeque;
 use std::io;
@@ -19,13 +20,21 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 const UPDATE: [u8; 100] = [7; 100];
 const WARM_UP: Duration = Duration::from_millis(100);
 const POLL: Duration = Duration::from_millis(200);
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Parser)]
-#[command(name = "evensong-updatebench", about = "Measures replicated updates of 100 bytes")]
+#[command(name = "evensong-updatebench", about = "Measures the Rust crate, and replicated updates of 100 bytes")]
 enum Cli {
     /// Run a replica that sends nothing, until it is killed or its daemon stops
-    Hold(Group),
+    Hold {
+        #[command(flatten)]
+        group: Group,
+        /// Start with a state of this size, and without waiting for a replica on every node
+        #[arg(long, value_name = "BYTES")]
+        state: Option<usize>,
+    },
+    /// Run a new replica until it is ready, and print the bytes of state per second that it has received
+    Join(Group),
     /// Run a replica, wait for one on every other node, and send updates
     Replica {
         #[command(flatten)]
@@ -39,6 +48,14 @@ enum Cli {
         address: String,
         #[command(flatten)]
         load: Load,
+    },
+    /// Send to a process group in one thread, and receive in another, as cpgbench does
+    Flood {
+        /// The duration of the measurement
+        #[arg(value_parser = parse_seconds)]
+        seconds: Duration,
+        /// The bytes of each message
+        size: NonZeroUsize,
     },
 }
 
@@ -127,25 +144,46 @@ fn main() -> std::process::ExitCode {
 
 fn run(cli: Cli) -> Result<()> {
     match cli {
-        Cli::Hold(group) => hold(&join(group)?),
-        Cli::Replica { group, load } => print_results(&join(group)?, &load),
+        Cli::Hold { group, state: None } => hold(&join_all(group)?),
+        Cli::Hold { group, state: Some(bytes) } => hold(&join(group, options(), vec![1; bytes])?),
+        Cli::Join(group) => print_transfer(group),
+        Cli::Replica { group, load } => print_results(&join_all(group)?, &load),
         Cli::Etcd { address, load } => print_results(&etcd::Client::connect(&address)?, &load),
+        Cli::Flood { seconds, size } => flood::print_rate(seconds, size),
     }
 }
 
+fn options() -> ReplicaOptions {
+    ReplicaOptions::new(|_| OnLoss::Continue)
+}
+
 /// Returns a replica that is ready. It waits for all nodes, so that no replica joins during a measurement.
-fn join(group: Group) -> Result<Replica<Value>> {
-    let mut options = ReplicaOptions::new(|_| OnLoss::Continue).wait_for_all(true);
+fn join_all(group: Group) -> Result<Replica<Value>> {
+    join(group, options().wait_for_all(true), Vec::new())
+}
+
+/// Returns a replica that is ready.
+fn join(group: Group, mut options: ReplicaOptions, initial: Vec<u8>) -> Result<Replica<Value>> {
     if let Some(directory) = group.directory {
         options = options.directory(directory);
     }
-    let replica = Replica::join_with(&Daemon::from_env(), &group.name, Value(Vec::new()), options)?;
+    let replica = Replica::join_with(&Daemon::from_env(), &group.name, Value(initial), options)?;
     replica.wait_until_ready(TIMEOUT)?;
     Ok(replica)
 }
 
+fn print_transfer(group: Group) -> Result<()> {
+    let start = Instant::now();
+    let replica = join(group, options(), Vec::new())?;
+    let seconds = start.elapsed().as_secs_f64();
+    let bytes = replica.read_local(|value| value.0.len());
+    println!(r#"{{"bytes_per_second": {}}}"#, bytes as f64 / seconds);
+    Ok(())
+}
+
 /// Returns the error that stops the replica. It polls, because a wait for changes would wake up for every update.
 fn hold(replica: &Replica<Value>) -> Result<()> {
+    println!("ready");
     loop {
         if let Some(failure) = replica.status().failure {
             return Err(failure.into());
