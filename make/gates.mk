@@ -7,9 +7,9 @@ STORM_SECONDS ?= 1800
 # run alone, because they measure time or need both CPUs.
 VERIFY_ALONE     = deny test-loaded bench-check
 VERIFY_WAITING   = test-upgrade test-stack test-failures test-replica lab-contract
-VERIFY_COMPUTING = sim-contract sim-failover sim-relay sim-safe sim-large sim-replica mutations loom fuzz campaign
+VERIFY_COMPUTING = sim-contract sim-relay sim-safe sim-large sim-replica mutations loom fuzz campaign
 VERIFY_PLATFORMS = test-lib32 test-without-corosync test-container test-packages test-cts test-vm test-rpm test-emulated
-SOAK = quorum-search sim-contract sim-failover sim-relay sim-safe sim-large sim-replica lab-scenarios lab-compare lab-self-check lab-slow
+SOAK = quorum-search sim-contract sim-relay sim-safe sim-large sim-replica lab-scenarios lab-compare lab-self-check lab-slow
 # $(call gate,SETTINGS) runs the stages that follow it. The settings reach the parts through the environment. A part's
 # result also depends on the variables in GATE_VARIABLES.
 GATE_VARIABLES = ONE_IN FUZZ_SECONDS QUORUM_DEPTHS RELEASE_TREE RELEASES SCENARIOS SCENARIO KIND SEED SCHEDULES ARCHES \

@@ -11,7 +11,7 @@ SIM = $(CARGO) run -q --profile plain -p evensong-sim --
 # Random seeds miss a bound of the measured tier now and then. A sweep only lists those, and a campaign judges their rate.
 SWEEP = $(SIM) --keep-going --allow-misses
 # The searches of the membership contract, each with its number of seeds.
-SEARCHES = faults:3000 together:1000 slow:200 longer:200 operator:200 network:200
+SEARCHES = faults:3000 bad-node:20000 together:1000 slow:200 longer:200 operator:200 network:200
 # The seeds of each scenario file. `make test` plays seed 0.
 SCENARIO_SEEDS = 20
 # The searches that validate the comparison on corosync. libknet has fixed times of its own, so corosync does not pass
@@ -23,7 +23,7 @@ CAMPAIGN_SEEDS   ?=
 CAMPAIGN_SECONDS ?= $(if $(CAMPAIGN_SEEDS),,600)
 CAMPAIGN_STATE   ?= target/campaign.json
 
-.PHONY: campaign sim sim-baseline sim-check sim-contract sim-failover sim-relay sim-safe sim-large sim-replica sim-hashes mutations quorum-search
+.PHONY: campaign sim sim-baseline sim-check sim-contract sim-relay sim-safe sim-large sim-replica sim-hashes mutations quorum-search
 
 help-all::
 	@echo
@@ -35,7 +35,6 @@ help-all::
 	@echo '                     (CAMPAIGN_SEEDS=50000)'
 	@echo '  make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
 	@echo '  make sim-contract  the membership contract: the searches, more seeds of the scenarios, and the explorer'
-	@echo '  make sim-failover  50,000 simulated clusters with one bad node'
 	@echo '  make sim-relay     20,000 simulated clusters that relay bulk data under faults'
 	@echo '  make sim-safe      10,000 simulated clusters with safe messages, whose acknowledgements are lost or late'
 	@echo '  make sim-large     500 simulated clusters of 64 to 256 nodes, and the targets for large rings'
@@ -70,9 +69,6 @@ sim-replica:
 	EVENSONG_SEED="$$(date +%s)" EVENSONG_REPLICA_SEEDS=$(call seeds,20000) \
 	    $(CARGO) test --profile plain -p evensong-client --lib replica::tests
 
-sim-failover:
-	$(SWEEP) --profile failover --seeds $(call seeds,50000)
-
 sim-relay:
 	$(SWEEP) --profile relay --seeds $(call seeds,20000)
 
@@ -84,7 +80,7 @@ sim-large:
 	$(SWEEP) --profile large --seeds $(call seeds,500)
 
 sim-hashes:
-	@for profile in mixed membership hard distant plain hostile links saf failover $(LOAD_PROFILES); do \
+	@for profile in mixed membership hard distant plain hostile links saf $(LOAD_PROFILES); do \
 	    report=$$($(SIM) --profile $$profile --seeds 200 --allow-misses) || { echo "$$report"; exit 1; }; \
 	    echo "$$profile: $$(echo "$$report" | grep '^trace hash')"; \
 	done

@@ -1,6 +1,6 @@
 //! What one cause may do to the nodes that it does not hit: the properties "tolerance" and "a bounded gap".
 //!
-//! The scenarios, the simulator's profile `failover` and the failover benchmark all describe their fault as an
+//! The scenarios, the simulator's profile `large` and the failover benchmark all describe their fault as an
 //! [`Incident`], so that one evaluator judges them. It needs only a history, and so works for rings of any size.
 
 use std::time::Duration;

@@ -28,12 +28,21 @@ pub enum Search {
     Network,
     /// Outages, pauses and power failures that hit nodes together.
     Together,
+    /// Any fault of one node in a settled ring, often of a length near a timeout.
+    BadNode,
 }
 
 impl Search {
     /// All of them.
-    pub const ALL: [Search; 6] =
-        [Search::Faults, Search::Slow, Search::Longer, Search::Operator, Search::Network, Search::Together];
+    pub const ALL: [Search; 7] = [
+        Search::Faults,
+        Search::Slow,
+        Search::Longer,
+        Search::Operator,
+        Search::Network,
+        Search::Together,
+        Search::BadNode,
+    ];
 
     /// The scenario of a seed.
     pub fn draw(self, seed: u64) -> Scenario {
@@ -44,6 +53,7 @@ impl Search {
             Search::Operator => draw::operator::draw(seed),
             Search::Network => draw::network::draw(seed),
             Search::Together => draw::together::draw(seed),
+            Search::BadNode => draw::bad_node::draw(seed),
         }
     }
 
@@ -103,6 +113,7 @@ impl fmt::Display for Search {
             Search::Operator => "operator",
             Search::Network => "network",
             Search::Together => "together",
+            Search::BadNode => "bad-node",
         })
     }
 }

@@ -62,9 +62,7 @@ pub enum Profile {
     Links,
     /// Checkpoints, events, locks and messages under all kinds of faults.
     Saf,
-    /// One faulty node of any kind in a ring with fast membership, and sometimes a second failure.
-    Failover,
-    /// Like `failover`, with 64 to 256 nodes.
+    /// One faulty node of any kind among 64 to 256 with fast membership, and sometimes a second failure.
     Large,
 }
 
@@ -188,7 +186,7 @@ pub struct Options {
     pub calm_time: u64,
     /// The faults end early once the simulator has processed this many events; 0: no limit.
     pub events_max: u64,
-    /// The faults of the profiles `failover` and `large`.
+    /// The faults of a [`Trial`](crate::failover::Trial), as in the profile `large`.
     pub plan: Option<Plan>,
     /// The faults of the profile `hard`.
     pub hard: Option<HardOptions>,
@@ -221,7 +219,6 @@ impl Options {
     /// Draws the options of a run.
     pub fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options {
         match profile {
-            Profile::Failover => return crate::failover::draw(seed, nodes),
             Profile::Large => return crate::failover::draw_large(seed, nodes),
             Profile::Distant => return crate::distant::draw(seed, nodes),
             Profile::Hard => return crate::hard::draw(seed, nodes),
@@ -522,8 +519,7 @@ fn draw_faults(rng: &mut Rng, profile: Profile) -> Vec<Kind> {
         | Profile::Relay
         | Profile::Large
         | Profile::Distant
-        | Profile::Hard
-        | Profile::Failover => &[],
+        | Profile::Hard => &[],
         Profile::Partition | Profile::Plain => &[Partition, OneWay, Pair, Isolate],
         Profile::Crash => &[Crash, Stop, Trap],
         Profile::Pause => &[Pause],

@@ -1,5 +1,6 @@
 //! Random scenarios. Each module draws the schedules of one [`Search`](crate::Search).
 
+pub mod bad_node;
 pub mod faults;
 pub mod network;
 pub mod operator;

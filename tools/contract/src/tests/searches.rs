@@ -13,7 +13,7 @@ fn every_slow_schedule_is_subject_to_tolerance() {
 fn most_schedules_are_inside_the_model() {
     let inside = |search: Search| (1..=200).filter(|seed| place(&search.draw(*seed)).is_ok()).count();
     assert_eq!(inside(Search::Together), 200);
-    assert!([Search::Faults, Search::Operator].into_iter().all(|search| inside(search) > 100));
+    assert!([Search::Faults, Search::Operator, Search::BadNode].into_iter().all(|search| inside(search) > 100));
 }
 
 #[test]

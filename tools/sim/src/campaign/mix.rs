@@ -28,7 +28,7 @@ enum Source {
 const SHARES: [(Source, u64); 22] = [
     (Source::Profile(Profile::Hard), 200),
     (Source::Profile(Profile::Distant), 200),
-    (Source::Profile(Profile::Failover), 190),
+    (Source::Search(Search::BadNode), 190),
     (Source::Profile(Profile::Membership), 40),
     (Source::Profile(Profile::Links), 35),
     (Source::Profile(Profile::Mixed), 30),

@@ -13,6 +13,7 @@ use evensong_proto::{votequorum, Guarantee, Request, Service};
 use super::{Qnetd, Witness};
 use crate::check::membership::Membership;
 use crate::check::quorum::OPERATOR;
+use crate::failover::{Replays, DRIFT};
 use crate::knet::{over_knet, KnetOptions};
 use crate::nanos;
 use crate::options::{Corosync, Options};
@@ -33,6 +34,8 @@ const FORMATION: u64 = 120 * SECOND;
 const SAFE_SEEDS: u64 = 4;
 /// With such a seed, one message in this many is safe.
 const SAFE_MESSAGES: usize = 3;
+/// With [`Player::has_replays_and_drift`], one seed in this many has replays, and the next two have drift.
+const REPLAY_SEEDS: u64 = 5;
 
 /// How scenarios are played.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,6 +52,8 @@ pub struct Player {
     /// If this is n, the clients of an idle run still send every n-th message, in turn. These stand in for the health
     /// summaries of real daemons.
     pub trickle: u64,
+    /// Whether some seeds replay old status frames, and others have clocks that drift. A scenario can describe neither.
+    pub has_replays_and_drift: bool,
     /// How many lines from the end of the trace to print.
     pub trace_lines: usize,
 }
@@ -83,6 +88,14 @@ impl Player {
     fn sends_safe_messages(self, cluster: &Cluster) -> bool {
         let is_fast = cluster.fast_membership && cluster.corosync.is_none();
         is_fast && !self.is_idle && self.seed % SAFE_SEEDS == SAFE_SEEDS - 1
+    }
+
+    fn has_replays(self) -> bool {
+        self.has_replays_and_drift && self.seed.is_multiple_of(REPLAY_SEEDS)
+    }
+
+    fn has_drift(self) -> bool {
+        self.has_replays_and_drift && matches!(self.seed % REPLAY_SEEDS, 1 | 2)
     }
 
     fn play_fully(self, scenario: &Scenario, engine: Engine, number: u32) -> Played {
@@ -129,6 +142,9 @@ impl Player {
         };
         (options.seed, options.quorum) = (mix(self.seed) ^ u64::from(number), Rule::Given(cluster.quorum));
         (options.link.jitter, options.late_start) = (options.link.delay / 2, 200 * MILLI);
+        if self.has_drift() {
+            options.drift = DRIFT;
+        }
         let options = match (engine, cluster.transport) {
             (Engine::Corosync, transport) => Options {
                 reference: Some(transport),
@@ -144,6 +160,9 @@ impl Player {
         let mut world = World::new(options, self.trace_lines);
         // A clock that stands still falls behind, and must not read less than zero.
         world.hosts.iter_mut().for_each(|host| host.clock.offset += nanos(scenario.end()));
+        if self.has_replays() {
+            world.replays.start_recording();
+        }
         world.membership = Membership::default();
         world.witness = Some(Witness::new(cluster.nodes, true));
         world.qnetd = cluster.quorum.device.map(|_| Qnetd::new(cluster.nodes));
@@ -255,6 +274,9 @@ impl<'a> Playback<'a> {
             let next = if self.is_due.contains(&true) { next_retry } else { self.next_probe };
             self.world.run_until(next.min(end));
             if self.world.now == self.next_probe {
+                if self.player.has_replays() {
+                    Replays::replay(self.world, nanos(PROBE_INTERVAL));
+                }
                 self.next_probe += nanos(PROBE_INTERVAL);
                 let (Player { is_idle, trickle, .. }, probe) = (self.player, self.next_probe / nanos(PROBE_INTERVAL));
                 for (host, is_due) in (0..).zip(&mut self.is_due) {

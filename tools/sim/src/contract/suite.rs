@@ -30,7 +30,7 @@ pub struct Contract {
 
 #[derive(Debug, clap::Args)]
 struct Seeds {
-    /// The kind of schedule: faults, slow, longer, operator, network or together.
+    /// The kind of schedule: faults, slow, longer, operator, network, together or bad-node.
     #[arg(long, default_value_t = Search::Faults)]
     kind: Search,
     /// First seed.
@@ -132,7 +132,8 @@ fn check_drawn(search: Search, engine: Engine, scenario: &Scenario, player: Play
 
 /// The scenario of a seed, and its player.
 pub fn drawn(search: Search, seed: u64) -> (Scenario, Player) {
-    (search.draw(seed), Player { seed, holds_token_early: true, ..Player::default() })
+    let has_replays_and_drift = search == Search::BadNode;
+    (search.draw(seed), Player { seed, holds_token_early: true, has_replays_and_drift, ..Player::default() })
 }
 
 fn read(file: &Path) -> Result<Scenario, String> {
@@ -153,8 +154,13 @@ impl Contract {
             Suite::Scenarios { seed, seeds } => self.files(*seed..seed.saturating_add(*seeds)),
             Suite::Explore { depth, cluster, one_in } => self.explore(usize::from(*depth), cluster, *one_in),
             Suite::Play { file, kind, seed, run, rest_early, idle, trace } => {
-                let player =
-                    Player { seed: *seed, holds_token_early: *rest_early, is_idle: *idle, ..Player::default() };
+                let player = Player {
+                    seed: *seed,
+                    holds_token_early: *rest_early,
+                    is_idle: *idle,
+                    has_replays_and_drift: *kind == Some(Search::BadNode),
+                    ..Player::default()
+                };
                 Ok(play(&read(file)?, *kind, player, *run, *trace))
             }
         }

@@ -1,4 +1,4 @@
-//! Derives the options of the profiles `failover` and `large` from a seed.
+//! Derives the options of a trial from a seed.
 
 use evensong_core::config::{TotemConfig, TotemOptions};
 
@@ -12,7 +12,7 @@ use crate::rng::Rng;
 const MICRO: u64 = 1_000;
 const MILLI: u64 = 1_000_000;
 /// Each clock is off by up to this many parts per million, so two are up to 1 % apart.
-const DRIFT: u64 = 4975;
+pub(crate) const DRIFT: u64 = 4975;
 
 /// The protocol's timers in nanoseconds. Faults are drawn near them, where races are likely. No check uses them.
 #[derive(Clone, Copy)]
@@ -47,18 +47,16 @@ impl Timeouts {
 
 /// Idle nodes with corosync's default timeouts, a majority quorum and 100 µs per hop.
 pub fn options(nodes: usize, failure_timeout: Option<u32>) -> Options {
-    let mut options = Options::quiet(1, Profile::Failover, nodes);
+    let mut options = Options::quiet(1, Profile::Large, nodes);
     options.totem = TotemOptions { failure_timeout, ..TotemOptions::default() };
     (options.link.delay, options.load.cpg, options.load.safe) = (100 * MICRO, 0, 0);
     Options { quorum: Rule::Majority, fault_time: 0, ..options }
 }
 
-/// The options of a run of [`Profile::Failover`]. Most rings are small and have a short token timeout, so that a run
-/// has few events to simulate.
-pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
+/// The trial of a regression seed in `tests/scripted/failover.rs`. Most rings are small and have a short token timeout.
+pub fn draw_small(seed: u64) -> Options {
     let rng = &mut Rng::new(seed, 31);
-    let drawn = if rng.one_in(50) { rng.between(7, 16) as usize } else { rng.pick(&[3, 3, 3, 3, 3, 4, 4, 5, 5, 6]) };
-    let nodes = nodes.unwrap_or(drawn);
+    let nodes = if rng.one_in(50) { rng.between(7, 16) as usize } else { rng.pick(&[3, 3, 3, 3, 3, 4, 4, 5, 5, 6]) };
     let mut options = Options { seed, ..options(nodes, rng.one_in(2).then_some(1000)) };
     options.totem.token = rng.pick(&[Some(1000), Some(1000), Some(1000), None]);
     options.totem.token_coefficient = rng.pick(&[None, Some(0)]);
@@ -78,10 +76,10 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let timeouts = Timeouts::of(&options.totem, nodes);
     options.outage = rng.pick(&[1, 3]) * timeouts.failure;
     options.plan = Some(draw_plan(rng, nodes, &timeouts));
-    match rng.one_in(8) {
-        true => over_knet(options, KnetOptions::new(rng.pick(&[1, 1, 2]))),
-        false => options,
+    if rng.one_in(8) {
+        return over_knet(options, KnetOptions::new(rng.pick(&[1, 1, 2])));
     }
+    options
 }
 
 /// The options of a run of [`Profile::Large`]. The number of events grows with the square of the node count, so most

@@ -1,4 +1,4 @@
-//! The faults that the profile `failover` injects into its one bad node.
+//! The faults that a trial injects into its one bad node.
 
 use crate::network::Link;
 use crate::world::World;

@@ -17,7 +17,7 @@ const FRAGMENT: u32 = 1400;
 /// What the contract allows the plan's fault, with times that count from now. `None` if the fault is outside the fault
 /// model, and is not the heavy loss of one node either.
 pub(super) fn of(plan: &Plan, world: &World, sender: usize) -> Option<Incident> {
-    let mut bounds = bounds(&world.options, &world.totem).expect("the profile must have fast membership");
+    let mut bounds = bounds(&world.options, &world.totem).expect("a trial must have fast membership");
     let (hosts, all) = (world.hosts.len(), Nodes::up_to(world.hosts.len()));
     let mut suspects = Nodes::one(plan.bad + 1);
     let (mut cause, mut loss, mut silence) = (Cause::Silence, 0, None);

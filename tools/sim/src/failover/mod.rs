@@ -1,4 +1,5 @@
-//! The profile `failover`: a settled ring in which one node goes bad, and perhaps a second one fails meanwhile.
+//! A settled ring in which one node goes bad, and perhaps a second one fails meanwhile. The profile `large` and scripted
+//! tests play such trials.
 
 mod draw;
 mod fault;
@@ -6,8 +7,8 @@ mod incident;
 mod replays;
 mod trial;
 
-pub use draw::options;
-pub(crate) use draw::{draw, draw_large};
+pub(crate) use draw::{draw_large, DRIFT};
+pub use draw::{draw_small, options};
 pub use fault::{Direction, NodeFault};
 pub use replays::Replays;
 pub use trial::Trial;

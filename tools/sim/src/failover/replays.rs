@@ -30,6 +30,11 @@ impl Replays {
         Replays { is_recording, rng: Rng::new(options.seed, 32), statuses: Vec::new(), reports: Vec::new() }
     }
 
+    /// Records from now on, also without a plan.
+    pub(crate) fn start_recording(&mut self) {
+        self.is_recording = true;
+    }
+
     /// Records a frame that is sent to one host or to all, if it is a status frame.
     pub(crate) fn record(&mut self, to: Option<usize>, frame: &Bytes) {
         if !self.is_recording || !is_status(frame) {
@@ -51,7 +56,7 @@ impl Replays {
     /// Passes a recorded frame directly to a node, bypassing link faults and knet's duplicate filter. The frame is
     /// dropped if that node is busy or has unread packets. Returns the time until the next replay, which is `mean` on
     /// average.
-    pub(super) fn replay(world: &mut World, mean: u64) -> u64 {
+    pub(crate) fn replay(world: &mut World, mean: u64) -> u64 {
         let Replays { rng, statuses, reports, .. } = &mut world.replays;
         let (frames, wait) = (if rng.one_in(3) { reports } else { statuses }, 1 + rng.around(mean));
         let Some((to, frame)) = frames.get(rng.index(frames.len().max(1))) else { return wait };

@@ -4,8 +4,8 @@
 //! Hosts are numbered from 0, but member lists hold node ids, which start at 1. A path that drops large frames is
 //! modelled with `long_late`, which delays them beyond the end of the run.
 
-use evensong_sim::failover::{options, Direction, NodeFault, Plan, Trial};
-use evensong_sim::options::{Options, Profile};
+use evensong_sim::failover::{draw_small, options, Direction, NodeFault, Plan, Trial};
+use evensong_sim::options::Options;
 use evensong_sim::quorum_options::Rule;
 use evensong_sim::run::{run, Outcome};
 use evensong_sim::scenario::Scenario;
@@ -51,7 +51,7 @@ impl Case {
         scenario
     }
 
-    /// Injects a fault under the checkers of the profile `failover`. Returns the percentage of a healthy node's
+    /// Injects a fault under the checkers of a trial. Returns the percentage of a healthy node's
     /// messages that reached all healthy nodes within 0.5 s, the sum of the stalls in milliseconds, and whether a node
     /// was removed.
     fn measure_fault(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
@@ -209,8 +209,8 @@ fn without_a_quorum_provider_a_restarted_daemon_joins_at_once() {
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn each_fragment_of_a_safe_message_may_add_one_bound_under_loss() {
-    let options = Options::draw(9347, Profile::Failover, None);
-    let fault = options.plan.expect("the profile has a plan").fault;
+    let options = draw_small(9347);
+    let fault = options.plan.expect("a trial has a plan").fault;
     assert!(options.load.safe > 0 && matches!(fault, NodeFault::Loss(..) | NodeFault::PeriodicLoss { .. }));
     assert_eq!(run(options, 0).outcome, Outcome::Ok);
 }
@@ -392,20 +392,59 @@ fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
     }
 }
 
+/// Seeds of `draw_small`, each with the failure that it once showed.
+const REGRESSION_SEEDS: &[&[u64]] = &[
+    // A healthy node and the bad node rejected each other, and the healthy one was removed.
+    &[212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 27_189, 29_822],
+    // A tie-breaker kept an isolated node of three from giving up its ring.
+    &[7474, 7671, 9694],
+    // Each of these failed in one of three ways: periodic faults hit the token but never a status frame; packet loss
+    // was mistaken for two pauses; a node with too long a round trip was admitted.
+    &[2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 48_275, 5849, 5990, 7360, 9603],
+    // A foreign node withdrew from a merge; a join overtook a commit token; a merged ring stalled but kept the node
+    // that had just joined.
+    &[2177, 12_770, 20_697],
+    // Heavy loss passed for a limited packet rate, and a healthy member was not asked before its promise lapsed.
+    &[2629],
+    // A lossy node joined, and got too few requests to be blamed for the stall.
+    &[4344],
+    // The requests about a candidate left no room for those of the monitor, so a silent member did not count as
+    // missing.
+    &[1215],
+    // The token kept resting at a sender while another member missed one of its frames.
+    &[2555],
+    // A member that saw no packet loss supported the lossy node, instead of the member that had removed it for its
+    // stalls.
+    &[2473],
+    // A lossy or slow node blamed its stalls on a healthy node, and a member accepted that despite its own
+    // measurements.
+    &[21_594, 22_187, 27_418],
+    // Periodic loss stalled the token for seconds, and the ring then believed the lossy node's accusation.
+    &[34_869, 26_931],
+    // Status frames used a knet link that carried no data, so the healthy member saw no fault.
+    &[34_672],
+    // One member promised a full lease while another member could not deliver messages.
+    &[3329, 38_448],
+    // Late token rotations counted as progress while a safe message waited for delivery.
+    &[18_526],
+    // A member paused for longer than the failure timeout during service synchronization, and the other member
+    // correctly suspended quorum. The checker still required their first quorum notifications to agree.
+    &[32_395],
+    // Each merge-detect from a restarted node cancelled the requirement of full-size status frames, so only one side
+    // still required them.
+    &[5486],
+    // Without a quorum provider, a node that had to leave its ring first waited for a merge with a joining node.
+    &[18_290, 18_705],
+    // Two inquorate nodes merged and correctly withheld quorum. The checker counted their ring as quorate from its
+    // installation.
+    &[33_352],
+];
+
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn seeds_that_once_failed() {
-    // A healthy node and the bad node rejected each other, and the healthy one was removed.
-    let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 27_189, 29_822];
-    // A tie-breaker kept an isolated node of three from giving up its ring.
-    let ties = [7474, 7671, 9694];
-    // Each of these failed in one of three ways: periodic faults hit the token but never a status frame; packet loss
-    // was mistaken for two pauses; a node with too long a round trip was admitted.
-    let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 48_275, 5849, 5990, 7360, 9603];
-    // The last three seeds failed in these ways: a foreign node withdrew from a merge; a join overtook a commit token;
-    // a merged ring stalled but kept the node that had just joined.
-    for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([2177, 12_770, 20_697]) {
-        assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
+    for seed in REGRESSION_SEEDS.concat() {
+        assert_eq!(run(draw_small(seed), 0).outcome, Outcome::Ok, "seed {seed}");
     }
 }
 
