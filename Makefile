@@ -16,7 +16,7 @@ COMMIT  = $(if $(wildcard .git),$(shell $(GIT) rev-parse --short=12 HEAD 2>/dev/
 DIRTY   = $(if $(shell $(GIT) status --porcelain --untracked-files=no 2>/dev/null),.dirty)
 WITH_COMMIT = $(if $(filter undefined,$(origin EVENSONG_COMMIT)),$(COMMIT:%=EVENSONG_COMMIT=%))
 
-.PHONY: all help help-all stage demo check check-tests experiments clean
+.PHONY: all help help-all stage demo check experiments clean
 
 all: stage
 
@@ -60,7 +60,7 @@ demo:
 	    -Wl,--disable-new-dtags,-rpath,'$$ORIGIN/../lib'
 	@$(DEMO)/bin/evensong sandbox -- sh tools/demo.sh
 
-check check-tests:
+check:
 	$(CARGO) test $(UNIT_TESTS) --tests $(TEST_ARGS) -- $(BEYOND_CHECK:%=--skip %)
 
 experiments: stage

@@ -9,14 +9,14 @@ VERIFY_ALONE     = deny test-loaded bench-check
 VERIFY_WAITING   = test-upgrade test-stack test-failures test-replica lab-contract
 VERIFY_COMPUTING = sim-contract sim-relay sim-safe sim-large sim-replica mutations loom fuzz campaign
 VERIFY_PLATFORMS = test-lib32 test-without-corosync test-container test-packages test-cts test-vm test-rpm test-emulated
-SOAK = quorum-search sim-contract sim-relay sim-safe sim-large sim-replica lab-scenarios lab-compare lab-self-check lab-slow
+SOAK = quorum-search sim-contract sim-relay sim-safe sim-large sim-replica lab-scenarios lab-compare lab-self-check
 # $(call gate,SETTINGS) runs the stages that follow it. The settings reach the parts through the environment. A part's
 # result also depends on the variables in GATE_VARIABLES.
 GATE_VARIABLES = ONE_IN FUZZ_SECONDS QUORUM_DEPTHS RELEASE_TREE RELEASES SCENARIOS SCENARIO KIND SEED SCHEDULES ARCHES \
                  DAEMON CTS_ARGS TEST_ARGS GENERATIONS CAMPAIGN_SEEDS CAMPAIGN_SECONDS
 gate = $(1) EVENSONG_REQUIRE_ALL=1 GATE_SETTINGS="$(foreach name,$(GATE_VARIABLES),$(name)=$($(name)))" bash tools/gate.sh $@
 
-.PHONY: verify verify-platforms soak soak-sweeps soak-random
+.PHONY: verify verify-platforms soak soak-random
 
 help-all::
 	@echo
@@ -24,8 +24,7 @@ help-all::
 	@echo '  make verify        the checks that are too long for CI, in about an hour; needs root, and can be resumed'
 	@echo '  make verify-platforms'
 	@echo '                     the checks in containers, virtual machines and emulators; can be resumed'
-	@echo '  make soak          soak-sweeps, then soak-random'
-	@echo '  make soak-sweeps   the whole sweeps, and the comparisons on real daemons; can be resumed'
+	@echo '  make soak          the whole sweeps and the comparisons on real daemons, which can be resumed; then soak-random'
 	@echo '  make soak-random   new seeds: restarts and partitions for STORM_SECONDS=1800, then the simulator for'
 	@echo '                     SOAK_SECONDS=14400'
 
@@ -38,10 +37,7 @@ verify-platforms:
 	@$(call gate) '$(VERIFY_PLATFORMS)'
 
 soak:
-	@$(MAKE) --no-print-directory -j1 --keep-going soak-sweeps soak-random
-
-soak-sweeps:
-	@$(call gate) '$(SOAK)'
+	@status=0; $(call gate) '$(SOAK)' || status=1; $(MAKE) --no-print-directory soak-random && exit $$status
 
 # First the property tests and the tests on real daemons, including the storm of restarts and partitions. Then a
 # campaign takes three quarters of SOAK_SECONDS, and runs with half an hour of continuous faults take the rest.

@@ -6,7 +6,7 @@ FRONTIER  ?=
 SEED      ?= 1
 SCHEDULES ?= 30
 
-.PHONY: lab-contract lab-scenarios lab-compare lab-self-check lab-slow lab-frontier lab-narrow
+.PHONY: lab-contract lab-scenarios lab-compare lab-self-check lab-frontier lab-narrow
 
 help-all::
 	@echo
@@ -15,8 +15,7 @@ help-all::
 	@echo '  make lab-scenarios the scenario files, beside corosync (SCENARIO=FILE: only this one)'
 	@echo '  make lab-compare   random fault schedules, beside corosync (KIND=faults SEED=1 SCHEDULES=30)'
 	@echo '  make lab-self-check'
-	@echo '                     the same with corosync on both sides, which must raise no alarm'
-	@echo '  make lab-slow      slow clusters on real corosync, which must tolerate them'
+	@echo '                     the same with corosync on both sides, which must raise no alarm (KIND: faults, then slow)'
 	@echo '  make lab-frontier  the worst delay, loss and so on that each daemon tolerates; can be resumed'
 	@echo '                     (FRONTIER=jitter: only the rows with this word)'
 	@echo '  make lab-narrow    how often each daemon keeps a node behind the narrowest paths; eight minutes'
@@ -40,6 +39,6 @@ lab-narrow: need stage
 lab-compare: need stage
 	$(call run_in_lab,random_schedules)
 
-lab-slow: override KIND = slow
-lab-self-check lab-slow: need stage
-	$(call run_in_lab,corosync_beside_itself)
+lab-self-check: KINDS = $(if $(filter file,$(origin KIND)),faults slow,$(KIND))
+lab-self-check: need stage
+	status=0; $(foreach KIND,$(KINDS),$(call run_in_lab,corosync_beside_itself) || status=1;) exit $$status

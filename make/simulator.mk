@@ -23,7 +23,7 @@ CAMPAIGN_SEEDS   ?=
 CAMPAIGN_SECONDS ?= $(if $(CAMPAIGN_SEEDS),,600)
 CAMPAIGN_STATE   ?= target/campaign.json
 
-.PHONY: campaign sim sim-baseline sim-check sim-contract sim-relay sim-safe sim-large sim-replica sim-hashes mutations quorum-search
+.PHONY: campaign sim sim-check sim-contract sim-relay sim-safe sim-large sim-replica sim-hashes mutations quorum-search
 
 help-all::
 	@echo
@@ -31,8 +31,6 @@ help-all::
 	@echo '  make sim           300 simulated clusters with fault injection (SIM_ARGS=--help for all options)'
 	@echo '  make campaign      new seeds of the profiles and searches, with the failures by kind; can be resumed'
 	@echo '                     (CAMPAIGN_SECONDS=600, or CAMPAIGN_SEEDS=N)'
-	@echo '  make sim-baseline  measure the misses of release 0.7.0, with which a campaign compares its own'
-	@echo '                     (CAMPAIGN_SEEDS=50000)'
 	@echo '  make sim-check     the simulator runs of CI: scripted cases, and the seeds of tools/sim/seeds.txt'
 	@echo '  make sim-contract  the membership contract: the searches, more seeds of the scenarios, and the explorer'
 	@echo '  make sim-relay     20,000 simulated clusters that relay bulk data under faults'
@@ -50,9 +48,6 @@ campaign:
 	@mkdir -p $(dir $(CAMPAIGN_STATE))
 	$(CARGO) run -q --profile campaign -p evensong-sim -- campaign --state $(CAMPAIGN_STATE) \
 	    $(CAMPAIGN_SEEDS:%=--seeds %) $(CAMPAIGN_SECONDS:%=--time %)
-
-sim-baseline:
-	CARGO='$(CARGO)' bash tools/sim/baseline/measure.sh $(or $(CAMPAIGN_SEEDS),50000)
 
 sim-check:
 	$(run_sim_tests)

@@ -56,8 +56,8 @@ TEST_PARTS = $(if $(TEST_ARGS),test-selected,test-parallel test-timed)
 SKIP_LOG := $(CURDIR)/target/skipped-tests
 SIM_LOG  := target/sim-check.log
 
-.PHONY: test test-selected test-unit-rest test-parallel test-foreground test-sim test-system test-timed \
-        test-unprivileged test-upgrade test-slow test-loaded test-stack test-failures test-replica \
+.PHONY: test test-selected test-parallel test-foreground test-sim test-timed \
+        test-unprivileged test-upgrade test-loaded test-stack test-failures test-replica \
         abi compare loom fuzz deny
 
 help-all::
@@ -69,11 +69,8 @@ help-all::
 	@echo '  make test-selected the tests that TEST_ARGS selects, without the list of skipped tests'
 	@echo '  make test-parallel test-foreground and test-sim at the same time; make test then runs test-timed'
 	@echo '  make test-foreground'
-	@echo '                     check, test-unit-rest and test-system'
-	@echo '  make check-tests   the same as make check'
-	@echo '  make test-unit-rest'
-	@echo '                     the unit tests that make check leaves out, and the examples in the documentation'
-	@echo '  make test-system   the system tests that do not measure time (TEST_THREADS=6)'
+	@echo '                     all unit tests, the examples in the documentation, and the system tests that do not'
+	@echo '                     measure time (TEST_THREADS=6)'
 	@echo '  make test-sim      sim-check at idle priority, with its output in $(SIM_LOG)'
 	@echo
 	@echo 'Selected tests:'
@@ -82,10 +79,9 @@ help-all::
 	@echo '  make test-timed    only the tests that measure time, one at a time; they need an idle host'
 	@echo '  make test-unprivileged'
 	@echo '                     the tests of make check, for an ordinary user with the limits of stock Debian; needs root'
-	@echo '  make test-slow     test-loaded and test-stack; needs root and make deps COROSYNC=1'
-	@echo '  make test-loaded   the long tests of the commands and of the event loop'
+	@echo '  make test-loaded   the long tests of the commands and of the event loop; needs root'
 	@echo '  make test-stack    the long tests with pacemaker or a quorum device, the rolling switch from corosync, and'
-	@echo '                     the rarer advice of evensong status'
+	@echo '                     the rarer advice of evensong status; needs root and make deps COROSYNC=1'
 	@echo '  make test-failures fail each kind of system call of a running daemon, and exhaust its limits; needs root'
 	@echo '  make test-replica  replicated state and an election in C, through 50 faults with power failures, and'
 	@echo '                     with 400 MB of state; needs root and loop devices'
@@ -113,25 +109,22 @@ else
 	$(CARGO) test --workspace $(TEST_ARGS)
 endif
 
-# The examples in the documentation run on the staged daemon.
-test-unit-rest: stage
-	$(CARGO) test $(UNIT_TESTS) --tests -q -- $(BEYOND_CHECK)
-	$(CARGO) test $(UNIT_TESTS) --doc -q
-
 # The simulator is built and run at idle priority, in parallel with the other tests.
 test-parallel:
 	@$(MAKE) --no-print-directory -j2 --keep-going test-foreground test-sim; status=$$?; cat $(SIM_LOG); exit $$status
 
-# MAKEFLAGS would limit cargo to the one job of the recipe.
+# MAKEFLAGS would limit cargo to the one job of the recipe. The examples in the documentation run on the staged daemon.
 test-foreground:
-	@MAKEFLAGS= $(MAKE) --no-print-directory --keep-going $(if $(CHECK_PASSED),,check) test-unit-rest test-system
+	@export MAKEFLAGS=; status=0; \
+	$(if $(CHECK_PASSED),,$(MAKE) --no-print-directory check || status=1;) \
+	$(MAKE) --no-print-directory stage || exit; \
+	$(CARGO) test $(UNIT_TESTS) --tests -q -- $(BEYOND_CHECK) || status=1; \
+	$(CARGO) test $(UNIT_TESTS) --doc -q || status=1; \
+	$(call run_system_tests,$(TEST_THREADS),--skip $(TIMED)) && exit $$status
 
 test-sim:
 	@mkdir -p $(dir $(SIM_LOG))
 	MAKEFLAGS= chrt --idle 0 $(run_sim_tests) >$(SIM_LOG) 2>&1
-
-test-system: stage
-	$(call run_system_tests,$(TEST_THREADS),--skip $(TIMED))
 
 test-timed: stage
 	$(call run_system_tests,1,$(TIMED))
@@ -157,9 +150,6 @@ target/release-%/built:
 	git archive $(COMMIT_$*) | tar -x -C $(@D)
 	env -u CARGO_TARGET_DIR $(MAKE) -C $(@D) stage
 	touch $@
-
-test-slow:
-	@$(MAKE) --no-print-directory -j1 --keep-going test-loaded test-stack
 
 test-loaded: SLOW_TESTS = --test commands --test event_loop
 test-stack: SLOW_TESTS = --test rolling --test stack --test diagnosis

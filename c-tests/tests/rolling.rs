@@ -96,7 +96,7 @@ fn encrypted_knet() -> Config {
 }
 
 #[test]
-#[ignore = "takes a minute: make test-slow"]
+#[ignore = "takes a minute: make test-stack"]
 fn from_corosync_and_back() {
     if Engine::Corosync.is_available() {
         roll_both(encrypted_knet(), |node| node.launch(Engine::Corosync));

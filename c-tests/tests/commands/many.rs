@@ -41,7 +41,7 @@ fn words(output: &str) -> String {
 }
 
 #[test]
-#[ignore = "minutes of CPU time: make test-slow runs it"]
+#[ignore = "minutes of CPU time: make test-loaded runs it"]
 fn all_commands_show_256_nodes() {
     let Some(lab) = Lab::new(RUNNING) else { return };
     lab.pin_neighbours();

@@ -10,7 +10,7 @@ use crate::scene::{udpu, Scene};
 pub enum Tier {
     /// `make test` runs the case.
     Always,
-    /// `make test-slow` and `make verify` run it.
+    /// `make test-stack` and `make verify` run it.
     Slow,
 }
 

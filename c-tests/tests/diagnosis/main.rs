@@ -118,7 +118,7 @@ fn every_node_names_each_fault_and_is_healthy_after_the_repair() {
 }
 
 #[test]
-#[ignore = "takes a minute; make test-slow runs it"]
+#[ignore = "takes a minute; make test-stack runs it"]
 fn the_rarer_faults_are_named_and_repaired_too() {
     run_each(SLOW_FAULTS.iter().collect(), |fault| fault.name, Fault::run);
 }
@@ -129,7 +129,7 @@ fn following_the_advice_ends_the_problem() {
 }
 
 #[test]
-#[ignore = "takes a few minutes; make test-slow runs it"]
+#[ignore = "takes a few minutes; make test-stack runs it"]
 fn following_the_advice_ends_the_problem_in_the_rarer_cases() {
     run_cases(Tier::Slow);
 }

@@ -76,13 +76,13 @@ fn every_cut(failure_timeout_ms: Option<u32>) {
 }
 
 #[test]
-#[ignore = "takes a minute: make test-slow"]
+#[ignore = "takes a minute: make test-stack"]
 fn two_nodes_never_both_keep_quorum() {
     every_cut(None);
 }
 
 #[test]
-#[ignore = "takes a minute: make test-slow"]
+#[ignore = "takes a minute: make test-stack"]
 fn two_nodes_never_both_keep_quorum_with_a_short_failure_timeout() {
     every_cut(Some(1000));
 }

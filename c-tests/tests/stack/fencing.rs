@@ -246,7 +246,7 @@ fn assert_as_safe_as_corosync(nodes: usize, short_timeout_ms: Option<u32>) {
 }
 
 #[test]
-#[ignore = "takes five minutes: make test-slow"]
+#[ignore = "takes five minutes: make test-stack"]
 fn a_cut_off_node_gives_up_its_resource_no_later_than_on_corosync() {
     assert_as_safe_as_corosync(3, Some(1000));
 }
@@ -254,7 +254,7 @@ fn a_cut_off_node_gives_up_its_resource_no_later_than_on_corosync() {
 /// With two nodes and `auto_tie_breaker`, a link that fails gradually must not leave both quorate, or pacemaker could
 /// run a resource twice.
 #[test]
-#[ignore = "takes five minutes: make test-slow"]
+#[ignore = "takes five minutes: make test-stack"]
 fn the_loser_of_a_tie_gives_up_its_resource_no_later_than_on_corosync() {
     assert_as_safe_as_corosync(2, None);
 }

@@ -75,7 +75,7 @@ fn dlm_controld_reports_which_node_left_and_why() {
 /// Nodes 2 and 3 share a datastore that stalls for longer than the failure timeout. dlm_controld kills a node that
 /// leaves and returns. It may do so to node 1, which has formed a ring of its own meanwhile, but not to the other two.
 #[test]
-#[ignore = "takes a minute: make test-slow"]
+#[ignore = "takes a minute: make test-stack"]
 fn dlm_controld_keeps_two_machines_that_pause_together() {
     if !installed(&["dlm_controld", "dlm_tool"]) {
         return;

@@ -92,7 +92,7 @@ fn repeat(layout: Cluster, active: usize, fencing: bool, run: fn(Stack)) {
 }
 
 #[test]
-#[ignore = "takes two minutes: make test-slow"]
+#[ignore = "takes two minutes: make test-stack"]
 fn a_node_that_joins_a_survivor_stops_no_resource() {
     repeat(Cluster::new(3), 2, false, |mut stack| {
         stack.take(Action::PowerOff(3), Duration::ZERO);
@@ -107,7 +107,7 @@ fn a_node_that_joins_a_survivor_stops_no_resource() {
 }
 
 #[test]
-#[ignore = "takes two minutes: make test-slow"]
+#[ignore = "takes two minutes: make test-stack"]
 fn a_node_that_boots_in_time_to_replace_a_failed_one_keeps_the_resource_running() {
     repeat(Cluster::new(3), 2, false, |mut stack| {
         stack.take(Action::PowerOff(3), SETTLE);
@@ -119,7 +119,7 @@ fn a_node_that_boots_in_time_to_replace_a_failed_one_keeps_the_resource_running(
 }
 
 #[test]
-#[ignore = "takes two minutes: make test-slow"]
+#[ignore = "takes two minutes: make test-stack"]
 fn a_resumed_node_of_two_does_not_ask_for_fencing() {
     let layout = Cluster { quorum: Quorum { two_node: true, ..Quorum::default() }, ..Cluster::new(2) };
     repeat(layout, 2, true, |mut stack| {
@@ -132,7 +132,7 @@ fn a_resumed_node_of_two_does_not_ask_for_fencing() {
 }
 
 #[test]
-#[ignore = "takes four minutes: make test-slow"]
+#[ignore = "takes four minutes: make test-stack"]
 fn an_outage_of_the_switch_fences_nobody() {
     const NODES: usize = 5;
     repeat(Cluster::new(NODES), NODES, true, |mut stack| {
@@ -146,7 +146,7 @@ fn an_outage_of_the_switch_fences_nobody() {
 }
 
 #[test]
-#[ignore = "takes two minutes: make test-slow"]
+#[ignore = "takes two minutes: make test-stack"]
 fn a_pause_of_all_machines_stops_no_resource() {
     repeat(Cluster::new(3), 3, true, |mut stack| {
         (1..=3).for_each(|node| stack.take(Action::Pause(node), Duration::ZERO));
@@ -160,7 +160,7 @@ fn a_pause_of_all_machines_stops_no_resource() {
 
 /// Nodes 2 and 3 share a datastore that stalls for longer than the failure timeout. Node 1 keeps running without quorum.
 #[test]
-#[ignore = "takes two minutes: make test-slow"]
+#[ignore = "takes two minutes: make test-stack"]
 fn a_pause_of_two_machines_of_three_fences_nobody() {
     repeat(Cluster::new(3), 3, true, |mut stack| {
         stack.take(Action::Pause(2), Duration::ZERO);

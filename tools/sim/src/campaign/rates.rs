@@ -31,7 +31,7 @@ pub struct Row {
 }
 
 impl Rates {
-    /// The rates of 0.7.0's core under today's profiles and checks, which `make sim-baseline` measures.
+    /// The rates of 0.7.0's core under today's profiles and checks, which `baseline/measure.sh` measures.
     pub fn baseline() -> Rates {
         serde_json::from_str(include_str!("../../baseline/rates.json")).expect("the baseline must be valid")
     }
