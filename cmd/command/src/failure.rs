@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use evensong_proto::{Status, DEFAULT_RUN_DIR, RUN_DIR_ENV, SANDBOX_ENV, SOCKET_NAME};
 use evensong_types::text;
 
+use crate::sockets::bound_socket_names;
+
 /// Why a command ends early.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
@@ -50,16 +52,15 @@ pub fn sandbox_node() -> Option<u32> {
 
 /// Whether the abstract cmap socket of this network namespace belongs to corosync. Needs no privileges.
 pub fn corosync_is_running() -> bool {
-    std::fs::read("/proc/net/unix").is_ok_and(|table| lists_cmap_socket(&String::from_utf8_lossy(&table)))
+    lists_corosync(&bound_socket_names())
 }
 
-fn lists_cmap_socket(table: &str) -> bool {
-    let names = || table.lines().filter_map(|line| line.split_whitespace().nth(7));
-    // evensongd also listens on `@cmap`, so the owner is corosync only if evensongd's native socket is absent. The
-    // table lists the native socket even if its path is not visible in this mount namespace.
+fn lists_corosync(names: &[String]) -> bool {
+    // evensongd also listens on `@cmap`, so the owner is corosync only if evensongd's native socket is absent.
     let native = PathBuf::from(DEFAULT_RUN_DIR).join(SOCKET_NAME);
-    // The kernel prints NUL as `@`, and libqb pads the name with NULs.
-    names().any(|name| name.trim_end_matches('@') == "@cmap") && !names().any(|name| native.as_os_str() == name)
+    let has_cmap = names.iter().any(|name| name == "@cmap");
+    let has_native = names.iter().any(|name| native.as_os_str() == name.as_str());
+    has_cmap && !has_native
 }
 
 /// Explains why a connection failed with this error.
@@ -101,9 +102,9 @@ mod tests {
 
     #[test]
     fn corosync_is_recognized_by_its_socket() {
-        let listed = |name| lists_cmap_socket(&format!("0: 00000002 00000000 00010000 0001 01 4711 {name}\n"));
-        assert_eq!(["@cmap", "@cmap@@@", "@cmap2", "/run/cmap", ""].map(listed), [true, true, false, false, false]);
-        assert!(!listed("@cmap\n0: 00000002 00000000 00010000 0001 01 4712 /run/evensong/ipc.sock"));
+        let listed = |name: &str| lists_corosync(&[name.to_owned()]);
+        assert_eq!(["@cmap", "@cmap2", "/run/cmap"].map(listed), [true, false, false]);
+        assert!(!lists_corosync(&["@cmap".to_owned(), "/run/evensong/ipc.sock".to_owned()]));
     }
 
     #[test]

@@ -8,6 +8,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use evensong_command::bound_socket_names;
 use evensong_proto::{DEFAULT_RUN_DIR, SOCKET_NAME};
 
 /// The sockets on which programs look for their daemon, as abstract names or in one of `DIRECTORIES`.
@@ -21,8 +22,7 @@ pub const APPEARED: &str = "A cluster daemon has started on this host, and the s
 
 /// Whether a daemon listens where a program of this process would look for one.
 pub fn has_daemon() -> bool {
-    let table: Vec<u8> = std::fs::read("/proc/net/unix").unwrap_or_default();
-    if lists_daemon(&String::from_utf8_lossy(&table)) {
+    if bound_socket_names().iter().any(|name| is_daemon_socket(name)) {
         return true;
     }
     // The table lacks a daemon in another network namespace, whose run directory a container may share.
@@ -36,14 +36,9 @@ fn native_socket() -> PathBuf {
     Path::new(DEFAULT_RUN_DIR).join(SOCKET_NAME)
 }
 
-fn lists_daemon(table: &str) -> bool {
-    let is_daemon = |path: &str| {
-        // The kernel prints NUL as `@`, and the libraries pad abstract names with NULs.
-        let path: &str = path.trim_end_matches('@');
-        let name: Option<&str> = DIRECTORIES.iter().find_map(|directory| path.strip_prefix(directory));
-        name.is_some_and(|name| NAMES.contains(&name)) || Path::new(path) == native_socket()
-    };
-    table.lines().filter_map(|line| line.split_whitespace().nth(7)).any(is_daemon)
+fn is_daemon_socket(path: &str) -> bool {
+    let name: Option<&str> = DIRECTORIES.iter().find_map(|directory| path.strip_prefix(directory));
+    name.is_some_and(|name| NAMES.contains(&name)) || Path::new(path) == native_socket()
 }
 
 /// Watches for a daemon that starts after a sandbox that is not isolated.
@@ -72,12 +67,11 @@ mod tests {
 
     #[test]
     fn only_the_fixed_names_show_a_daemon() {
-        let lists = |path: &str| lists_daemon(&format!("0000: 00000002 00000000 00010000 0001 01 4711 {path}\n"));
-        for path in ["@cpg@@@@", "@libais.socket", "/tmp/cmap", "/run/evensong/ipc.sock"] {
-            assert!(lists(path), "{path}");
+        for path in ["@cpg", "@libais.socket", "/tmp/cmap", "/run/evensong/ipc.sock"] {
+            assert!(is_daemon_socket(path), "{path}");
         }
         for path in ["", "@cpg-other", "/tmp/evensong-sandbox/1/ipc.sock", "/opt/cpg"] {
-            assert!(!lists(path), "{path}");
+            assert!(!is_daemon_socket(path), "{path}");
         }
     }
 }
