@@ -25,8 +25,8 @@ pub fn run_dir() -> PathBuf {
     dir.map_or_else(|| PathBuf::from(DEFAULT_RUN_DIR), |dir| PathBuf::from(OsString::from_vec(dir)))
 }
 
-/// Connects to the daemon and maps the shared memory. Fails with [`Status::Timeout`] if the daemon does not answer within
-/// `timeout`, and with [`Status::Version`] if it is too old.
+/// Connects to the daemon and maps the shared memory. Fails with [`Status::Timeout`] if the daemon does not answer
+/// within `timeout`, and with [`Status::Version`] if it is too old.
 pub fn establish(run_dir: &Path, hello: Hello, timeout: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
     let address = UnixAddr::new(&run_dir.join(SOCKET_NAME)).map_err(|_| Status::Library)?;
     let fd = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).map_err(error_code)?;

@@ -128,10 +128,16 @@ pub fn is_idle(channel: &Channel) -> bool {
 fn take_bytes(channel: &Channel, head: u32) -> Option<u32> {
     let (control, mut wait) = (channel.control(), ByteWait::default());
     while control.event_armed().load(Ordering::Acquire) == 0 && control.event_tail().load(Ordering::Relaxed) == head {
-        match control.wakeup_bytes().take_all() {
-            0 if wait.pause(channel) => {}
-            0 => break,
-            taken => return Some(taken),
+        let taken = control.wakeup_bytes().take_all();
+        if taken != 0 {
+            return Some(taken);
+        }
+        // The daemon may have died after it disarmed the socket, and before it counted its byte.
+        if !channel.check_alive() {
+            break;
+        }
+        if !wait.pause(channel) {
+            break;
         }
     }
     None

@@ -129,6 +129,16 @@ fn the_socket_is_emptied_when_the_last_event_is_taken() {
 }
 
 #[test]
+fn the_wait_for_a_wake_up_ends_if_the_daemon_has_died_before_it_counted_the_byte() {
+    let (mut daemon, connection) = connect();
+    Control(&daemon.memory).event_armed().store(0, Ordering::Release);
+    daemon.deliver(b"last");
+    daemon.socket.shutdown(std::net::Shutdown::Both).expect("a hangup");
+    assert_eq!(message(&mut Dispatch::new(&connection, Mode::One)), b"last");
+    assert!(connection.is_disconnected());
+}
+
+#[test]
 fn the_socket_stays_readable_while_a_further_wake_up_cannot_be_sent() {
     let (mut daemon, connection) = connect();
     [b"one", b"two"].into_iter().for_each(|data| daemon.deliver(data));

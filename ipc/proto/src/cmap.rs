@@ -80,7 +80,7 @@ coded! {
     }
 }
 
-/// A statistics key that advertises `IterationBulk`. The commands of release 0.7.0 read it before they use that request.
+/// A statistics key that advertises `IterationBulk`. The commands of release 0.7.0 need it to use that request.
 pub const BULK_KEY: &str = "stats.api.bulk_iteration";
 
 coded_struct! {

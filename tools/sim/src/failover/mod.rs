@@ -1,5 +1,5 @@
-//! A settled ring in which one node goes bad, and perhaps a second one fails meanwhile. The profile `large` and scripted
-//! tests play such trials.
+//! A settled ring in which one node goes bad, and perhaps a second one fails meanwhile. The profile `large` and
+//! scripted tests play such trials.
 
 mod draw;
 mod fault;
