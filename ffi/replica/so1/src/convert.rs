@@ -63,6 +63,7 @@ fn wait(wait: &Wait) -> u32 {
         Wait::InitialStates(_) => EVENSONG_WAIT_INITIAL_STATES,
         Wait::Updates(_) => EVENSONG_WAIT_UPDATES,
         Wait::Directory => EVENSONG_WAIT_DIRECTORY,
+        Wait::OlderReplicas(_) => EVENSONG_WAIT_OLDER_REPLICAS,
         _ => EVENSONG_WAIT_DAEMON,
     }
 }

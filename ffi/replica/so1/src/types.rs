@@ -78,6 +78,8 @@ pub const EVENSONG_WAIT_INITIAL_STATES: u32 = 8;
 pub const EVENSONG_WAIT_UPDATES: u32 = 9;
 /// The replica is loading or writing the files of its directory.
 pub const EVENSONG_WAIT_DIRECTORY: u32 = 10;
+/// A replica of release 0.6.0 or earlier is in the group. Upgrade all replicas of such a group to 0.7.0 first.
+pub const EVENSONG_WAIT_OLDER_REPLICAS: u32 = 11;
 
 /// As `evensong_election_campaign`.
 pub const EVENSONG_ELECTION_CAMPAIGN: u32 = 1;

@@ -1,9 +1,8 @@
 //! The replicated state of an election.
 //!
-//! Its rules and its snapshot are those of `examples/election.rs` in release 0.4.0, so that program can take part in
-//! the same election. Every update is a candidacy, whatever its bytes. A snapshot is empty if there is no leader.
-//! Otherwise it has five little-endian 64-bit fields: the leader's node, pid and incarnation, and its token's history
-//! and position.
+//! Every update is a candidacy, whatever its bytes. Snapshots are stored, so their format is permanent. A snapshot is
+//! empty if there is no leader. Otherwise it has five little-endian 64-bit fields: the leader's node, pid and
+//! incarnation, and its token's history and position.
 
 use std::io;
 

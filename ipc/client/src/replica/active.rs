@@ -48,9 +48,7 @@ impl Active {
     pub fn new(me: Member, view: View, ledger: &Ledger, now: Instant) -> Active {
         let base = view.base.position;
         let mut entries = Log::new(Version::at(base));
-        if let Some(entry) = view.first_entry() {
-            entries.push(entry);
-        }
+        entries.push(view.first_entry());
         let holding = if ledger.log().contains(base) {
             Holding::Base(entries)
         } else {
@@ -243,7 +241,7 @@ impl Active {
     }
 
     pub fn image_suffix(&self, snapshot_size: u64, log: &Log) -> Vec<u8> {
-        image::suffix(snapshot_size, log, self.view.base.position.index, self.view.format())
+        image::suffix(snapshot_size, log, self.view.base.position.index)
     }
 
     /// The reason why pending calls have no result yet. `None` if this replica's own message has not come back.
@@ -325,7 +323,7 @@ impl Active {
 fn need_of(ledger: &Ledger, view: &View) -> Need {
     let applied = ledger.log().start().position;
     let has_log_on_disk = ledger.storage.as_ref().is_some_and(|storage| storage.has_log());
-    if has_log_on_disk && view.understands_asks(view.donor) && applied.index < view.base.position.index {
+    if has_log_on_disk && applied.index < view.base.position.index {
         return Need::Entries(applied);
     }
     Need::Snapshot

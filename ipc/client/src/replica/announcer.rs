@@ -4,7 +4,7 @@
 //! thread starts at the first long wait, and has a connection only while there is something to report. The daemon drops
 //! a notice with its connection, so none outlasts its wait or its process.
 //!
-//! No failure here concerns the replica. An earlier daemon, for example, refuses every notice.
+//! No failure here concerns the replica.
 
 use std::sync::mpsc::{sync_channel, Receiver, RecvTimeoutError, SyncSender};
 use std::thread::JoinHandle;

@@ -22,7 +22,7 @@ const PREPARING_PERIOD: Duration = Duration::from_millis(500);
 /// The part that a replica has in the transfers of its view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The view's donor. Replicas of all releases take a snapshot from it.
+    /// The view's donor. Its snapshot has frames of its own (see `wire`).
     Donor,
     Substitute,
 }
@@ -186,11 +186,11 @@ impl Donation {
             return Some(Frame::Preparing);
         }
         let need = *self.needs.front()?;
-        let is_for_all_releases = self.role == Role::Donor && need == Need::Snapshot;
+        let is_donors_snapshot = self.role == Role::Donor && need == Need::Snapshot;
         match &self.stage {
-            Stage::Sending(sending) if is_for_all_releases => Some(Frame::Chunk(sending.next_chunk()?)),
+            Stage::Sending(sending) if is_donors_snapshot => Some(Frame::Chunk(sending.next_chunk()?)),
             Stage::Sending(sending) => Some(Frame::Answer { need, chunk: sending.next_chunk()? }),
-            Stage::Refusing(reason) if is_for_all_releases => Some(Frame::Failure(reason.as_bytes())),
+            Stage::Refusing(reason) if is_donors_snapshot => Some(Frame::Failure(reason.as_bytes())),
             Stage::Refusing(reason) => Some(Frame::Refusal { need, reason: reason.as_bytes() }),
             Stage::Waiting | Stage::Writing(_) | Stage::Recalling => None,
         }

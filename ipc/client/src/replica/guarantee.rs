@@ -3,15 +3,15 @@
 //! `version`).
 //!
 //! A view always needs a majority of the configured nodes. Its guarantee is judged by the nodes under which its base
-//! was committed (see `nodes`). Releases 0.3.0 and 0.4.0 do not report those. All members must reach the same decision,
-//! so a view with a replica of such a release is judged by the configured nodes, as that replica does.
+//! was committed (see `nodes`).
 
 use std::collections::BTreeSet;
 
 use super::nodes::{NodeSet, NodeSets, SETS_MAX};
-use super::report::{self, Rank, Report, Reports};
+use super::report::{Report, Reports};
 use super::view::Cluster;
 use super::Wait;
+use crate::Member;
 
 /// The terms on which a view forms.
 #[derive(Debug)]
@@ -35,30 +35,28 @@ struct Attendance {
 
 /// The terms of a view that continues the log of the report `best`, or what the view must wait for.
 pub fn decide(reports: &Reports, best: &Report, cluster: &Cluster) -> Result<Terms, Wait> {
-    let (silent, extensions) = (cluster.silent(reports), report::extensions(reports));
-    let (attendance, configured) = (Attendance::of(reports, best, cluster), configured_set(reports, best, cluster));
-    let (present, nodes) = (attendance.present.len() as u64, configured.size());
-    let (base_sets, earlier) = match best.log_sets().filter(|_| all_report_sets(reports)) {
-        Some(sets) if sets.is_empty() => (sets.clone(), vec![configured.clone()]),
-        Some(sets) => (sets.clone(), earlier_sets(reports, best)),
-        None => (NodeSets::from([configured.clone()]), vec![configured.clone()]),
-    };
+    let silent = cluster.silent(reports);
+    let attendance = Attendance::of(reports, best, &silent);
+    let configured = configured_set(reports, best, cluster);
+    let present = attendance.present.len() as u64;
+    let nodes = configured.size();
+    let base_sets = best.log_sets.clone();
+    let earlier = if base_sets.is_empty() { vec![configured.clone()] } else { earlier_sets(reports, best) };
     let joint = NodeSets::from_iter(earlier.iter().filter(|set| **set != configured).chain([&configured]).cloned());
     // An initial or saved state has no sets. Nothing is known about what was committed after it.
     let is_guaranteed =
         !base_sets.is_empty() && joint.len() <= SETS_MAX && earlier.iter().all(|set| attendance.guarantees(set));
     let is_majority = configured.is_majority(present);
     // The view may form without the silent members only if it is guaranteed, because one of them could otherwise hold
-    // the only copy of a committed entry. It must also have no replica of release 0.3.0, because that release waits for
-    // every report.
-    let can_close = is_majority && is_guaranteed && extensions.is_some();
+    // the only copy of a committed entry.
+    let can_close = is_majority && is_guaranteed;
     if !silent.is_empty() && !can_close {
         return Err(Wait::Replicas(silent));
     }
     if !is_majority {
         return Err(Wait::MoreReplicas { present, nodes });
     }
-    if best.version().is_initial_state() {
+    if best.version.is_initial_state() {
         let offers = reports.iter().filter(|(_, report)| report.offers_initial_state());
         let rivals = Vec::from_iter(offers.map(|(member, _)| *member));
         if rivals.len() > 1 {
@@ -66,7 +64,7 @@ pub fn decide(reports: &Reports, best: &Report, cluster: &Cluster) -> Result<Ter
         }
     }
     if !is_guaranteed && present < nodes {
-        let waits_for_all = extensions.iter().flatten().any(|it| it.waits_for_all);
+        let waits_for_all = reports.values().any(|report| report.waits_for_all);
         let can_recover = |set| attendance.guarantees(set) || attendance.can_recover(set, &configured);
         let absent = BTreeSet::from_iter(cluster.listed.difference(&attendance.present).copied());
         let should_wait = waits_for_all || earlier.iter().all(can_recover);
@@ -80,13 +78,18 @@ pub fn decide(reports: &Reports, best: &Report, cluster: &Cluster) -> Result<Ter
 }
 
 impl Attendance {
-    fn of(reports: &Reports, best: &Report, cluster: &Cluster) -> Attendance {
-        let (silent, has_histories) = (cluster.silent(reports), report::extensions(reports).is_some());
-        let nodes = |selected: &dyn Fn(&Report) -> bool| {
-            let found = reports.iter().filter(|(_, report)| selected(report)).map(|(member, _)| member.node);
-            BTreeSet::from_iter(found.filter(|node| silent.iter().all(|it| it.node != *node)))
-        };
-        Attendance { present: nodes(&|_| true), vouching: nodes(&|other| vouches(other, best, has_histories)) }
+    fn of(reports: &Reports, best: &Report, silent: &[Member]) -> Attendance {
+        let mut attendance = Attendance { present: BTreeSet::new(), vouching: BTreeSet::new() };
+        for (member, report) in reports {
+            if silent.iter().any(|other| other.node == member.node) {
+                continue;
+            }
+            attendance.present.insert(member.node);
+            if vouches(report, best) {
+                attendance.vouching.insert(member.node);
+            }
+        }
+        attendance
     }
 
     /// Whether the base has every entry that `set` has committed, and no other view of `set` can form meanwhile.
@@ -108,21 +111,18 @@ impl Attendance {
 }
 
 /// Whether the log of `best` is certain to have every committed entry that the node of `other` has acknowledged.
-fn vouches(other: &Report, best: &Report, has_histories: bool) -> bool {
-    let last_history = other.extension.as_ref().filter(|_| has_histories).map_or(0, |it| it.last_history);
-    let is_covered = |base: Rank| base.key() <= best.rank.key() && last_history <= best.version().history();
-    other.rank.is_live() || other.witnessed.is_some_and(is_covered)
+fn vouches(other: &Report, best: &Report) -> bool {
+    if other.rank.is_live() {
+        return true;
+    }
+    let Some(witnessed) = other.witnessed else { return false };
+    witnessed.key() <= best.rank.key() && other.last_history <= best.version.history()
 }
 
-/// Whether an application has stopped waiting for these nodes. A replica of an earlier release would go on waiting, and
-/// all members must reach the same decision.
+/// Whether an application has stopped waiting for these nodes.
 fn is_waived(reports: &Reports, absent: &BTreeSet<u32>) -> bool {
-    let Some(features) = reports.values().map(Report::features).collect::<Option<Vec<_>>>() else { return false };
-    features.iter().filter_map(|it| it.waived.as_ref()).any(|waived| absent.is_subset(waived))
-}
-
-fn all_report_sets(reports: &Reports) -> bool {
-    reports.values().all(|report| report.log_sets().is_some())
+    let mut waivers = reports.values().filter_map(|report| report.waived.as_ref());
+    waivers.any(|waived| absent.is_subset(waived))
 }
 
 /// The set that the view is to have. While a reload has reached only some members, it has the nodes of all their
@@ -130,23 +130,21 @@ fn all_report_sets(reports: &Reports) -> bool {
 fn configured_set(reports: &Reports, best: &Report, cluster: &Cluster) -> NodeSet {
     let size = reports.values().map(|report| report.nodes).fold(0, u64::max);
     let members = BTreeSet::from_iter(cluster.members.iter().map(|member| member.node));
-    let listed = reports.values().filter_map(Report::listed).flatten();
+    let listed = reports.values().flat_map(|report| &report.listed);
     let named = BTreeSet::from_iter(listed.chain(&members).copied());
-    let mut set = match all_report_sets(reports) {
-        true => NodeSet::new(size.max(named.len() as u64), named.clone()),
-        false => NodeSet::new(size, members),
-    };
-    set.fill(&named);
+    let mut set = NodeSet::new(size.max(named.len() as u64), named);
     // Without a nodelist, the set keeps the names of the absent nodes, so that those count when they return.
-    best.log_sets().and_then(|sets| sets.last()).into_iter().for_each(|last| set.fill(last.named()));
+    if let Some(last) = best.log_sets.last() {
+        set.fill(last.named());
+    }
     set
 }
 
 /// The sets that may have committed entries which the log of `best` lacks: its own, and those of later histories. A
 /// later history is ignored if no member has an update of it, but the absent nodes of its sets may have some.
 fn earlier_sets(reports: &Reports, best: &Report) -> Vec<NodeSet> {
-    let history = best.version().history();
-    let later = reports.values().filter(|report| report.version().history() > history);
-    let sets = later.chain([best]).filter_map(Report::log_sets).flat_map(|sets| sets.iter());
+    let history = best.version.history();
+    let later = reports.values().filter(|report| report.version.history() > history);
+    let sets = later.chain([best]).flat_map(|report| report.log_sets.iter());
     Vec::from_iter(BTreeSet::from_iter(sets).into_iter().cloned())
 }

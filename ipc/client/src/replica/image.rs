@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::log::{Content, Entry, Log, Roster};
 use super::version::Version;
-use super::wire::{put_u64s, take_epoch, take_position, take_u64, Frame};
+use super::wire::{put_u64s, take_epoch, take_u64};
 use super::ReplicaId;
 
 const UPDATE: u64 = 1;
@@ -16,70 +16,36 @@ const ROSTER: u64 = 3;
 /// A roster that counts as an update.
 const WRITTEN_ROSTER: u64 = 4;
 
-/// How the version and the entries are encoded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
-    /// For a view that includes a replica of release 0.3.0. The version is reduced to its log position, and each entry
-    /// is a length followed by an encoded `Frame::Entry`.
-    Plain,
-    /// The state's complete version, and each entry as its id, its kind and the fields of that kind.
-    Extended,
-    /// As `Extended`, with a kind that releases up to 0.6.0 do not know. The log on disk has such entries too.
-    Current,
-}
-
 /// What follows a snapshot of `len` bytes in an image. `log` starts at the snapshot's state, and the view starts at log
 /// index `base`.
-pub fn suffix(len: u64, log: &Log, base: u64, format: Format) -> Vec<u8> {
+pub fn suffix(len: u64, log: &Log, base: u64) -> Vec<u8> {
     let mut suffix = Vec::new();
-    match format {
-        Format::Plain => put_u64s(&mut suffix, [log.start().position.index, log.start().position.digest]),
-        Format::Extended | Format::Current => put_u64s(&mut suffix, log.start().fields()),
-    }
+    put_u64s(&mut suffix, log.start().fields());
     for entry in log.until(base) {
-        match format {
-            Format::Plain => put_plain(&mut suffix, entry),
-            Format::Extended | Format::Current => put_extended(&mut suffix, entry, format),
-        }
+        put_entry(&mut suffix, entry);
     }
     put_u64s(&mut suffix, [len]);
     suffix
 }
 
 /// Decodes an image. Returns the length of the snapshot at its start, and the log that follows the snapshot.
-pub fn parse(image: &[u8], format: Format) -> Option<(usize, Log)> {
+pub fn parse(image: &[u8]) -> Option<(usize, Log)> {
     let (body, len) = image.split_last_chunk()?;
     let (snapshot, rest) = body.split_at_checked(usize::try_from(u64::from_le_bytes(*len)).ok()?)?;
-    Some((snapshot.len(), parse_log(rest, format)?))
+    Some((snapshot.len(), parse_log(rest)?))
 }
 
 /// Decodes the part of an image between the snapshot and its length.
-pub fn parse_log(mut rest: &[u8], format: Format) -> Option<Log> {
-    let is_plain = format == Format::Plain;
-    let mut log = Log::new(if is_plain { Version::at(take_position(&mut rest)?) } else { Version::take(&mut rest)? });
+pub fn parse_log(mut rest: &[u8]) -> Option<Log> {
+    let mut log = Log::new(Version::take(&mut rest)?);
     while !rest.is_empty() {
-        log.push(if is_plain { take_plain(&mut rest)? } else { take_entry(&mut rest)? });
+        log.push(take_entry(&mut rest)?);
     }
     Some(log)
 }
 
-/// Encodes an entry for the log on disk, or for a replica that has missed it.
-pub fn put_entry(out: &mut Vec<u8>, entry: &Entry) {
-    put_extended(out, entry, Format::Current);
-}
-
-fn put_plain(image: &mut Vec<u8>, entry: &Entry) {
-    let mut frame = Vec::new();
-    Frame::Entry { id: entry.id, update: entry.update() }.encode(&mut frame);
-    put_bytes(image, &frame);
-}
-
-fn take_plain(rest: &mut &[u8]) -> Option<Entry> {
-    let Frame::Entry { id, update } = Frame::decode(take_bytes(rest)?)? else { return None };
-    Some(Entry::new(id, ReplicaId::default(), update))
-}
-
-fn put_extended(image: &mut Vec<u8>, Entry { id, content }: &Entry, format: Format) {
+/// Encodes an entry as its id, its kind and the fields of that kind. The log on disk has the same encoding.
+pub fn put_entry(image: &mut Vec<u8>, Entry { id, content }: &Entry) {
     match content {
         Content::Update { sender, data } => {
             put_u64s(image, [*id, UPDATE].into_iter().chain(id_fields(sender)));
@@ -88,7 +54,7 @@ fn put_extended(image: &mut Vec<u8>, Entry { id, content }: &Entry, format: Form
         Content::Barrier => put_u64s(image, [*id, BARRIER]),
         Content::Roster(roster) => {
             let Roster { history, epoch, members, counts_as_update } = &**roster;
-            let kind = if *counts_as_update && format == Format::Current { WRITTEN_ROSTER } else { ROSTER };
+            let kind = if *counts_as_update { WRITTEN_ROSTER } else { ROSTER };
             put_u64s(image, [*id, kind, *history, epoch.ring, epoch.count, members.len() as u64]);
             put_u64s(image, members.iter().flat_map(id_fields));
         }

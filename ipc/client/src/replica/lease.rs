@@ -1,7 +1,7 @@
 //! The lease of a candidate in an election, which makes a hung candidate depart.
 //!
 //! An election deposes a leader only when that leader is missing from a view's member list. So a lease sends no message
-//! of its own, and replicas of release 0.4.0 follow its effects. A hang has two forms:
+//! of its own. A hang has two forms:
 //!
 //! - The application stops renewing, while its replica's thread still runs. The replica then takes a new incarnation
 //!   and starts a view, in which its previous id has departed. It keeps its state.

@@ -44,10 +44,6 @@ pub trait State: Sized + Send + 'static {
 ///
 /// It learns which replica has sent each update and which replicas have departed, in the same order on all replicas. It
 /// also loads a snapshot in place, so it can keep local parts, such as a channel that tells the program about changes.
-///
-/// A replica of release 0.3.0 does not track senders and departures. While one is in the group,
-/// [`StateMachine::set_members`] is not called, and the sender and stamp of an update may differ between replicas. Rely
-/// on members, senders and stamps only after all replicas are upgraded.
 pub trait StateMachine: Send + 'static {
     /// The result of an update, for the caller that made it.
     type Output: Send + 'static;
@@ -133,7 +129,7 @@ pub struct ReplicaId {
     pub node: u32,
     /// Its process id.
     pub pid: u32,
-    /// A random number; 0 for a replica of release 0.3.0.
+    /// A random number.
     pub incarnation: u64,
 }
 

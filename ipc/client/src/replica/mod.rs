@@ -25,6 +25,7 @@ mod lock;
 mod log;
 mod machine;
 mod nodes;
+mod older;
 mod options;
 mod pending;
 mod protocol;
@@ -138,8 +139,7 @@ use crate::{Daemon, Error, Result};
 ///   of the group. The daemon disconnects a replica that falls 160 MiB behind and then reads nothing for
 ///   `evensong.replica_timeout_ms`, a second by default.
 /// - If the sender of a snapshot makes no progress, another member that has the state is asked too: after 2 s if
-///   updates cannot go on without that sender, and otherwise after 15 s. Among replicas of release 0.6.0 or earlier,
-///   that takes a minute.
+///   updates cannot go on without that sender, and otherwise after 15 s.
 ///
 /// # With a directory
 ///
@@ -205,11 +205,6 @@ use crate::{Daemon, Error, Result};
 /// - A replica that returns with a newer copy passes it on, unless the others have made an update meanwhile. In that
 ///   case it has to discard its own. [`ReplicaOptions::wait_for_all`] prevents that.
 ///
-/// A group with a replica of release 0.3.0 follows that release's rules: it waits for every member, and may not notice
-/// a loss. A loss can go unnoticed until the first update after the last such replica has left. A group with a
-/// replica of release 0.4.0 is judged by the nodes that are configured now, so it may not notice a loss when nodes are
-/// added or removed.
-///
 /// # Rolling restart
 ///
 /// To restart or upgrade the replicas or their daemons without an outage, and in memory without a loss, take one node
@@ -222,6 +217,9 @@ use crate::{Daemon, Error, Result};
 ///
 /// If the new replica waits for another node, repair that node. Without directories, restarting more replicas
 /// would lose the state.
+///
+/// Replicas of release 0.7.0 and later share a group. While the group has one of release 0.6.0 or earlier, this replica
+/// takes no part, keeps its state, and waits with [`Wait::OlderReplicas`]. Upgrade such a group to 0.7.0 first.
 ///
 /// # Limits
 ///
@@ -291,8 +289,7 @@ impl<S: StateMachine> Replica<S> {
     /// for good, or if their updates may be lost: every replica's loss handler is called next, and the group continues
     /// from the newest state that is present.
     ///
-    /// It returns [`Error::Invalid`] if the replica does not wait for absent nodes. It has no effect while the group
-    /// has a replica of release 0.6.0 or earlier.
+    /// It returns [`Error::Invalid`] if the replica does not wait for absent nodes.
     pub fn stop_waiting(&self) -> Result<()> {
         self.shared.stop_waiting()
     }

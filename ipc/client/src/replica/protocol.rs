@@ -32,13 +32,14 @@ use super::forming::{self, Forming};
 use super::journal::Urgency;
 use super::lease::{Lease, LeaseRequest};
 use super::ledger::Ledger;
+use super::older::OlderMembers;
 use super::options::LossHandler;
 use super::queue::{Call, Queue};
-use super::report::{Configuration, Extension, Features, Rank, Report};
+use super::report::{Rank, Report};
 use super::saving::Saving;
 use super::version::{Epoch, Position, Version};
 use super::view::{Cluster, View};
-use super::wire::Frame;
+use super::wire::{self, Frame};
 use super::{Loss, OnLoss, ReplicaId, ReplicaOptions, StateMachine, Wait};
 use crate::{Error, Member, Result};
 
@@ -61,6 +62,8 @@ enum Phase {
     Blocked(Wait),
     /// The others have closed the view before this replica's report.
     Outside,
+    /// The group has had an older member since the last start of a view (see `older`).
+    Refusing,
     /// The view has a loss to report, and the loss handler must not run inside the state's method for a snapshot. The
     /// replica receives nothing until that method has returned.
     Deferred(Box<View>),
@@ -73,11 +76,15 @@ pub struct Protocol<T> {
     cluster: Cluster,
     quorate: bool,
     phase: Phase,
-    /// This field and the next three are the contents of this replica's report. The extension's version, configuration
-    /// and features are filled in for each report.
+    older: OlderMembers,
+    /// This field and the next seven are the contents of this replica's report.
     ledger: Ledger,
     witnessed: Option<Rank>,
-    extension: Extension,
+    incarnation: u64,
+    started: u64,
+    waits_for_all: bool,
+    last_epoch: Epoch,
+    last_history: u64,
     waived: Option<BTreeSet<u32>>,
     /// Whether this replica's report is sent and not delivered yet. A report is valid for whichever view delivers it,
     /// because its sender's rank cannot change while it is in flight.
@@ -115,18 +122,14 @@ impl<T> Protocol<T> {
             cluster: Cluster::default(),
             quorate: true,
             phase: Phase::Forming(Forming::default()),
-            ledger: Ledger::new(version.clone()),
+            ledger: Ledger::new(version),
             witnessed: None,
-            extension: Extension {
-                incarnation: seed,
-                started: clock,
-                waits_for_all,
-                last_epoch: Epoch::default(),
-                last_history: 0,
-                version,
-                configuration: None,
-                features: None,
-            },
+            older: OlderMembers::default(),
+            incarnation: seed,
+            started: clock,
+            waits_for_all,
+            last_epoch: Epoch::default(),
+            last_history: 0,
             waived: None,
             report_in_flight: false,
             restart_is_due: false,
@@ -144,8 +147,8 @@ impl<T> Protocol<T> {
 
     /// Continues from the contents of a directory. It must be called before the first event.
     pub fn recover(&mut self, recovered: Recovered, now: Instant) {
-        self.extension.last_epoch = recovered.standing.promised;
-        self.extension.last_history = recovered.standing.last_history;
+        self.last_epoch = recovered.standing.promised;
+        self.last_history = recovered.standing.last_history;
         self.ledger.recover(recovered, now);
     }
 
@@ -155,7 +158,7 @@ impl<T> Protocol<T> {
     }
 
     pub fn id(&self) -> ReplicaId {
-        ReplicaId { node: self.me.node, pid: self.me.pid, incarnation: self.extension.incarnation }
+        ReplicaId { node: self.me.node, pid: self.me.pid, incarnation: self.incarnation }
     }
 
     /// The version of the applied state.
@@ -214,13 +217,14 @@ impl<T> Protocol<T> {
         change(&mut self.cluster);
         // A ring with unlisted nodes changes the cluster's size. A report in flight still has the previous size.
         self.restart_is_due |= self.report_in_flight && self.cluster.nodes != nodes;
+        self.older.retain(&self.cluster.members);
         self.start_forming();
         // A membership event lists at most 128 members, so this replica can be missing from it.
         self.cluster.members.contains(&self.me).then_some(()).ok_or(Error::Stopped("the group has too many members"))
     }
 
     fn start_forming(&mut self) {
-        self.phase = Phase::Forming(Forming::default());
+        self.phase = if self.older.is_empty() { Phase::Forming(Forming::default()) } else { Phase::Refusing };
         if let Some(jobs) = self.ledger.jobs() {
             jobs.discard_transfers();
         }
@@ -238,7 +242,15 @@ impl<T> Protocol<T> {
         let is_member = self.cluster.members.binary_search(&sender).is_ok();
         // All members ignore the same messages: those of a later release or of a program that is no replica, and those
         // of a sender beyond the 128 listed members.
-        let Some(frame) = Frame::decode(bytes).filter(|_| is_member) else { return Ok(()) };
+        if !is_member {
+            return Ok(());
+        }
+        let Some(frame) = Frame::decode(bytes) else {
+            if let Some(epoch) = wire::older_report(bytes) {
+                self.on_older_report(sender, epoch);
+            }
+            return Ok(());
+        };
         if sender == self.me {
             self.on_own_frame(&frame);
         }
@@ -272,7 +284,30 @@ impl<T> Protocol<T> {
         Ok(())
     }
 
+    fn on_older_report(&mut self, sender: Member, mut epoch: Epoch) {
+        if let Phase::Forming(forming) = &self.phase {
+            epoch = forming.reports().values().map(Report::highest_epoch).fold(epoch, Epoch::max);
+        }
+        self.older.add(sender);
+        self.start_forming();
+        self.avoid_epoch_after(epoch);
+    }
+
+    /// Makes sure that this replica never uses the epoch that the others may derive from a `reported` one.
+    fn avoid_epoch_after(&mut self, reported: Epoch) {
+        self.last_epoch = self.last_epoch.max(reported.next(self.cluster.ring));
+        if let Some(storage) = &mut self.ledger.storage {
+            storage.promise(self.last_epoch, self.last_history);
+        }
+    }
+
     fn on_report(&mut self, sender: Member, report: Report, now: Instant) -> Result<()> {
+        if matches!(self.phase, Phase::Refusing) {
+            self.avoid_epoch_after(report.highest_epoch());
+            // The others have seen no member leave, so only a `Restart` starts a view at the same point for all.
+            self.restart_is_due |= self.older.remove(sender);
+            return Ok(());
+        }
         if matches!(&self.phase, Phase::Outside) || matches!(&self.phase, Phase::Active(it) if it.view.is_partial()) {
             // A member that was left out has reported, so it was only slow. Double the timeout: if snapshots take long,
             // each donor would otherwise be left out in turn, and its return would abort the next donor's transfer.
@@ -286,8 +321,8 @@ impl<T> Protocol<T> {
                 Ok(view) => self.enter(view, now)?,
                 Err(wait) => {
                     // A waiver that has had no effect must not end a later wait.
-                    let own = forming.reports().get(&self.me).and_then(Report::features);
-                    if own.is_some_and(|features| features.waived.is_some()) {
+                    let own = forming.reports().get(&self.me);
+                    if own.is_some_and(|report| report.waived.is_some()) {
                         self.waived = None;
                     }
                     self.phase = Phase::Blocked(wait);
@@ -300,17 +335,13 @@ impl<T> Protocol<T> {
     /// Handles a proposal to form the view without the silent members. A replica that is collecting reports forms the
     /// view if they suffice.
     ///
-    /// Several members may send a proposal for the same view, so a proposal may arrive after the view has formed. A
-    /// replica of release 0.3.0 reads each proposal as `Restart`, and newer replicas must then start a new view with
-    /// it. They therefore ignore a late proposal only if they are outside the view, or if their active view has no
-    /// replica of that release.
+    /// Several members may send a proposal for the same view, so a proposal may arrive after the view has formed.
     fn on_close(&mut self, now: Instant) -> Result<()> {
         let view = match &self.phase {
             // If the reports do not suffice, the view starts again, and `on_report` finds what it waits for.
             Phase::Forming(forming) => View::form(forming.reports(), &self.cluster).ok(),
-            Phase::Outside => return Ok(()),
-            Phase::Active(active) if active.view.roster.is_some() => return Ok(()),
-            Phase::Active(_) | Phase::Blocked(_) | Phase::Deferred(_) => None,
+            Phase::Outside | Phase::Refusing | Phase::Active(_) | Phase::Deferred(_) => return Ok(()),
+            Phase::Blocked(_) => None,
         };
         match view {
             Some(view) if view.participants.contains_key(&self.me) => return self.enter(view, now),
@@ -335,10 +366,10 @@ impl<T> Protocol<T> {
         self.lease.iter_mut().for_each(Lease::on_view);
         self.waived = None;
         self.witnessed = Some(view.base);
-        self.extension.last_epoch = self.extension.last_epoch.max(view.epoch);
-        self.extension.last_history = view.roster.as_ref().map_or(self.extension.last_history, |it| it.history);
+        self.last_epoch = self.last_epoch.max(view.epoch);
+        self.last_history = view.roster.history;
         if let Some(storage) = &mut self.ledger.storage {
-            storage.promise(self.extension.last_epoch, self.extension.last_history);
+            storage.promise(self.last_epoch, self.last_history);
         }
 
         let mut active = Active::new(self.me, view, &self.ledger, now);
@@ -476,8 +507,8 @@ impl<T> Protocol<T> {
     /// Starts a view if this replica's lease has ended, or if a participant has been silent for as long (see `lease`).
     fn check_lease(&mut self, now: Instant) {
         if self.lease.as_mut().is_some_and(|lease| lease.take_end(now)) {
-            // Incarnations are random, so the next number is as unique as the first. Release 0.3.0 has the number 0.
-            self.extension.incarnation = self.extension.incarnation.wrapping_add(1).max(1);
+            // Incarnations are random, so the next number is as unique as the first. The number 0 is reserved.
+            self.incarnation = self.incarnation.wrapping_add(1).max(1);
             self.restart_is_due = true;
             // The next view would send a pending candidacy again, and so elect an id that has no lease.
             self.queue.fail_all(&Error::Unavailable(self.obstacle()));
@@ -496,7 +527,7 @@ impl<T> Protocol<T> {
     /// The calls that have failed or cannot be served.
     pub fn take_failed(&mut self) -> Vec<(Call<T>, Error)> {
         match self.readiness() {
-            Err(error) if matches!(self.phase, Phase::Blocked(_)) => self.queue.fail_all(&error),
+            Err(error) if matches!(self.phase, Phase::Blocked(_) | Phase::Refusing) => self.queue.fail_all(&error),
             Err(error @ (Error::Unavailable(Wait::Quorum) | Error::Transfer(_))) => self.queue.fail_unsent(&error),
             _ => {}
         }
@@ -525,6 +556,8 @@ impl<T> Protocol<T> {
             Phase::Blocked(wait) => wait.clone(),
             Phase::Outside if self.ledger.is_writing() => Wait::Directory,
             Phase::Outside => Wait::Daemon,
+            Phase::Refusing if self.older.is_empty() => Wait::Daemon,
+            Phase::Refusing => Wait::OlderReplicas(self.older.to_vec()),
             Phase::Deferred(_) => Wait::State,
             Phase::Active(active) => active.obstacle(&self.ledger).unwrap_or(Wait::Daemon),
             Phase::Forming(forming) => {
@@ -555,7 +588,7 @@ impl<T> Protocol<T> {
             }
             Ok(is_open)
         };
-        if self.restart_is_due && offer(Frame::Restart)? {
+        if self.restart_is_due && self.older.is_empty() && offer(Frame::Restart)? {
             self.restart_is_due = false;
         }
         self.send_for_next_view(&mut offer, now)?;
@@ -587,14 +620,21 @@ impl<T> Protocol<T> {
 
     fn report(&self) -> Report {
         let rank = self.ledger.rank();
-        let configuration = Configuration { listed: self.cluster.listed.clone(), log_sets: self.ledger.sets().clone() };
-        let extension = Extension {
+        Report {
+            rank,
+            witnessed: self.witnessed,
+            nodes: self.cluster.nodes,
+            incarnation: self.incarnation,
+            started: self.started,
+            waits_for_all: self.waits_for_all,
+            last_epoch: self.last_epoch,
+            last_history: self.last_history,
             version: self.ledger.log().version(rank.position.index),
-            configuration: Some(configuration),
-            features: Some(Features { has_directory: self.ledger.storage.is_some(), waived: self.waived.clone() }),
-            ..self.extension.clone()
-        };
-        Report { rank, witnessed: self.witnessed, nodes: self.cluster.nodes, extension: Some(extension) }
+            listed: self.cluster.listed.clone(),
+            log_sets: self.ledger.sets().clone(),
+            has_directory: self.ledger.storage.is_some(),
+            waived: self.waived.clone(),
+        }
     }
 
     fn send_in_view(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<()> {

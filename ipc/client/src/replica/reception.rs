@@ -9,7 +9,7 @@ use super::backoff::Backoff;
 use super::compaction::Root;
 use super::current::Current;
 use super::disk::{Job, SnapshotReader};
-use super::image::{self, Format};
+use super::image;
 use super::jobs::Jobs;
 use super::log::Log;
 use super::version::Version;
@@ -27,7 +27,6 @@ const RELAXED_TIMEOUT: Duration = Duration::from_secs(15);
 pub struct Reception {
     /// The entries of this view.
     pub entries: Log,
-    format: Format,
     need: Need,
     /// The member that is asked, or whose transfer is accepted.
     donor: Member,
@@ -78,7 +77,6 @@ impl Reception {
     pub fn new(view: &View, need: Need, entries: Log, now: Instant) -> Reception {
         Reception {
             entries,
-            format: view.format(),
             need,
             donor: view.donor,
             request: Request::Due(now),
@@ -223,7 +221,7 @@ impl Reception {
         match (sink, jobs) {
             (Sink::Memory(bytes), _) => self.stage = Stage::InMemory(bytes),
             (Sink::File(file), Some(jobs)) => {
-                jobs.push(Job::Unpack { file, format: self.format });
+                jobs.push(Job::Unpack { file });
                 self.stage = Stage::Unpacking(file);
             }
             (Sink::File(_), None) => unreachable!("only a replica with a directory has files"),
@@ -301,7 +299,7 @@ impl Reception {
         let refused = |error| format!("restore: {error}");
         match &mut self.stage {
             Stage::InMemory(image) => {
-                let (len, log) = image::parse(image, self.format).ok_or(MISMATCH)?;
+                let (len, log) = image::parse(image).ok_or(MISMATCH)?;
                 if !self.entries.contains(log.end()) {
                     return Err(MISMATCH.to_owned());
                 }

@@ -81,6 +81,9 @@ pub enum Wait {
     Updates(Member),
     /// The replica is loading its directory, or a write to it has not been synced yet.
     Directory,
+    /// These members are of release 0.6.0 or earlier. The replica takes no part in the group until they have left it,
+    /// and keeps its state. Upgrade all replicas of such a group to 0.7.0 first.
+    OlderReplicas(Vec<Member>),
 }
 
 impl fmt::Display for Wait {
@@ -107,6 +110,12 @@ impl fmt::Display for Wait {
             ),
             Wait::Updates(donor) => write!(f, "the updates that it has missed, from {donor}"),
             Wait::Directory => write!(f, "the disk of its directory"),
+            Wait::OlderReplicas(members) => write!(
+                f,
+                "the replicas of release 0.6.0 or earlier to leave the group: upgrade through 0.7.0, one replica at a \
+                 time, and begin with those that have no state yet; the older replicas are {}",
+                list(members, " and ")
+            ),
         }
     }
 }

@@ -12,6 +12,9 @@
 //!
 //! A history without an update of its own is only as recent as its branch point, here `b`. So if a replica returns with
 //! `c` before `x` is applied, its copy is the most recent one, and the other replicas adopt it.
+//!
+//! The history of an update is *unknown* if the update was made beside a replica of release 0.3.0. Saved versions and
+//! directories can have such updates, so they must still be ranked.
 
 use std::fmt;
 use std::str::FromStr;
@@ -38,6 +41,14 @@ pub struct Epoch {
     pub count: u64,
 }
 
+impl Epoch {
+    /// The epoch of a view on the ring with this sequence number, if `self` is the highest that its members know.
+    pub fn next(self, ring: u64) -> Epoch {
+        let last = self.max(Epoch { ring, count: 0 });
+        Epoch { ring: last.ring, count: last.count.saturating_add(1) }
+    }
+}
+
 /// A point in a log. Equal positions mean equal logs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Position {
@@ -57,7 +68,7 @@ impl Position {
 /// The last view and the last update that a version has from one history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Tip {
-    /// The history's id, or 0 if it is unknown: replicas of release 0.3.0 have no histories.
+    /// The history's id, or 0 if it is unknown.
     history: u64,
     epoch: Epoch,
     /// The position of the last update, or the default if there was none. Until the history has an update of its own,
@@ -91,7 +102,7 @@ impl Version {
         Version { position, tip: Tip { written, ..Tip::default() }, ancestors: Arc::default() }
     }
 
-    /// The version of an initial state that counts. It has one update, so replicas of all releases prefer it to other
+    /// The version of an initial state that counts. It has one update, so the replicas prefer it to other
     /// initial states. That update is older than any real one.
     pub(super) fn of_initial_state(digest: u64) -> Version {
         let mut version = Version::at(Position { index: 1, digest });
@@ -132,8 +143,7 @@ impl Version {
         self.tip.written.index
     }
 
-    /// True if it has no update, or if the history of its last update is known. That history is unknown if the update
-    /// came through a replica of release 0.3.0.
+    /// True if it has no update, or if the history of its last update is known.
     pub(super) fn has_known_history(&self) -> bool {
         !self.has_updates() || self.last_written().history != 0
     }

@@ -7,10 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::guarantee::{self, Terms};
-use super::image::Format;
 use super::log::{Content, Entry, Roster};
 use super::nodes::NodeSets;
-use super::report::{self, Extension, Rank, Reports};
+use super::report::{self, Rank, Reports};
 use super::version::{Epoch, Position, Version};
 use super::{Loss, ReplicaId, Wait};
 use crate::Member;
@@ -51,7 +50,7 @@ enum Keeping {
 
 impl Keeping {
     fn of(reports: &Reports) -> Keeping {
-        let durable = reports.iter().filter(|(_, report)| report.features().is_some_and(|it| it.has_directory));
+        let durable = reports.iter().filter(|(_, report)| report.has_directory);
         let nodes = BTreeSet::from_iter(durable.map(|(member, _)| member.node));
         if nodes.is_empty() {
             Keeping::Memory
@@ -73,8 +72,7 @@ pub struct View {
     pub donor: Member,
     pub base: Rank,
     base_version: Version,
-    /// `None` if the view has a replica of release 0.3.0.
-    pub roster: Option<Arc<Roster>>,
+    pub roster: Arc<Roster>,
     /// Once the first entry is committed, only the configured set remains in `terms.sets`.
     terms: Terms,
     /// The highest index that any member has acknowledged.
@@ -86,8 +84,6 @@ pub struct View {
     /// This replica, and the index up to which it holds the log. That counts before its acknowledgement comes back.
     own: Option<(Member, u64)>,
     keeping: Keeping,
-    /// The participants that understand `Frame::Ask`.
-    recent: BTreeSet<Member>,
     /// The participants that have sent anything in this view, until it is established.
     promised: BTreeSet<Member>,
     is_established: bool,
@@ -98,24 +94,22 @@ impl View {
     pub fn form(reports: &Reports, cluster: &Cluster) -> Result<View, Wait> {
         let (donor, best) = report::latest(reports).ok_or(Wait::Daemon)?;
         let terms = guarantee::decide(reports, best, cluster)?;
-        let (extensions, base_version) = (report::extensions(reports), best.version());
+        let base_version = best.version.clone();
         // The new epoch must exceed every epoch in which a participant took part, and not only the epochs in the
         // participants' ranks. A participant may have been in a view without getting its log, while a silent member got
         // that log and so has that view's epoch in its rank.
-        let epochs = extensions.iter().flatten().map(|it| it.last_epoch);
-        let last = epochs.chain([best.rank.epoch]).fold(Epoch { ring: cluster.ring, count: 0 }, Epoch::max);
-        let epoch = Epoch { count: last.count.saturating_add(1), ..last };
+        let last = reports.values().map(|report| report.last_epoch).fold(best.rank.epoch, Epoch::max);
+        let epoch = last.next(cluster.ring);
         let participants = BTreeMap::from_iter(reports.iter().map(|(member, report)| (*member, report.id(*member))));
         let keeping = Keeping::of(reports);
-        let roster = extensions.map(|extensions| {
-            let history = history(&extensions, Some(base_version.history()).filter(|_| terms.is_guaranteed), epoch);
-            // A history yields to any copy with a later update until it has an update of its own (see `version`). That
-            // is right after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
-            let must_prevail = terms.is_guaranteed && keeping == Keeping::Directories && base_version.has_updates();
-            let counts_as_update = must_prevail && history != base_version.history();
-            Arc::new(Roster { history, epoch, members: participants.values().copied().collect(), counts_as_update })
-        });
-        let recent = reports.iter().filter(|(_, report)| report.features().is_some());
+        let continues = if terms.is_guaranteed { Some(base_version.history()) } else { None };
+        let history = history(reports, continues, epoch);
+        // A history yields to any copy with a later update until it has an update of its own (see `version`). That is
+        // right after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
+        let must_prevail = terms.is_guaranteed && keeping == Keeping::Directories && base_version.has_updates();
+        let counts_as_update = must_prevail && history != base_version.history();
+        let members = participants.values().copied().collect();
+        let roster = Arc::new(Roster { history, epoch, members, counts_as_update });
         Ok(View {
             epoch,
             participants,
@@ -129,7 +123,6 @@ impl View {
             acks: cluster.members.iter().map(|member| (*member, None)).collect(),
             own: None,
             keeping,
-            recent: recent.map(|(member, _)| *member).collect(),
             promised: BTreeSet::new(),
             is_established: keeping == Keeping::Memory,
         })
@@ -180,16 +173,9 @@ impl View {
         by_node
     }
 
-    pub fn understands_asks(&self, member: Member) -> bool {
-        self.recent.contains(&member)
-    }
-
     /// The member to ask for a transfer after `previous`. The members that have the base take turns.
     pub fn next_donor(&self, previous: Member) -> Option<Member> {
-        let can_donate = |member: &Member| {
-            let holds_log = self.ack_of(*member).is_some();
-            *member == self.donor || holds_log && self.understands_asks(*member)
-        };
+        let can_donate = |member: &Member| *member == self.donor || self.ack_of(*member).is_some();
         let others = Vec::from_iter(self.participants.keys().copied().filter(can_donate).filter(|it| *it != previous));
         others.iter().find(|member| **member > previous).or(others.first()).copied()
     }
@@ -219,22 +205,9 @@ impl View {
         self.participants.keys().map(|member| self.ack_of(*member)).min()?
     }
 
-    /// The format of its snapshots.
-    pub fn format(&self) -> Format {
-        if self.recent.len() == self.participants.len() {
-            Format::Current
-        } else if self.roster.is_some() {
-            Format::Extended
-        } else {
-            Format::Plain
-        }
-    }
-
-    pub fn first_entry(&self) -> Option<Entry> {
-        let roster = self.roster.clone()?;
-        let id =
-            [roster.history, self.epoch.ring, self.epoch.count].into_iter().fold(self.base.position, Position::after);
-        Some(Entry { id: id.digest, content: Content::Roster(roster) })
+    pub fn first_entry(&self) -> Entry {
+        let id = self.base.position.after(self.roster.history).after(self.epoch.ring).after(self.epoch.count).digest;
+        Entry { id, content: Content::Roster(Arc::clone(&self.roster)) }
     }
 
     /// The possible loss of updates that concerns all participants. It is `None` if the view's base is certain to have
@@ -257,8 +230,8 @@ impl View {
         }
         // `covered` is the index up to which the base of a guaranteed view includes the updates of `own`. If both have
         // the same history, that is the base's last index, because the base has all committed entries of its history.
-        // Updates that came through release 0.3.0 may belong to any history. So if `own` is from another history, the
-        // base still covers it up to the last update that the base got through that release.
+        // Updates of an unknown history (see `version`) may belong to any. So if `own` is from another history, the
+        // base still covers it up to the last such update that the base has.
         let is_same_history = own.history() == self.base_version.history() || !own.has_known_history();
         let covered =
             if is_same_history { self.base.position.index } else { self.base_version.last_update_of_unknown_history() };
@@ -315,15 +288,20 @@ impl View {
 /// histories that have never met. A new id is therefore derived from the time at which the newest replica started.
 /// Wrong clocks can only change which side has to discard its updates. The application on that side is told of the loss
 /// in any case.
-fn history(members: &[&Extension], continues: Option<u64>, epoch: Epoch) -> u64 {
-    let highest = |field: fn(&Extension) -> u64| members.iter().copied().map(field).max().unwrap_or(0);
-    let last = highest(|it| it.last_history.max(it.version.history()));
-    if last != 0 && continues == Some(last) && members.iter().all(|it| [0, last].contains(&it.last_history)) {
+fn history(reports: &Reports, continues: Option<u64>, epoch: Epoch) -> u64 {
+    let mut last = 0;
+    let mut latest_start = 0;
+    for report in reports.values() {
+        last = last.max(report.last_history).max(report.version.history());
+        latest_start = latest_start.max(report.started);
+    }
+    let has_seen_another = reports.values().any(|report| report.last_history != 0 && report.last_history != last);
+    if last != 0 && continues == Some(last) && !has_seen_another {
         return last;
     }
     // A member that missed the last report of a view does not know the history which that view started. So the next
     // view can start another history from the same start times. The salt keeps the two ids distinct.
-    let incarnations = members.iter().map(|it| it.incarnation);
+    let incarnations = reports.values().map(|report| report.incarnation);
     let salt = incarnations.chain([epoch.ring, epoch.count]).fold(Position::default(), Position::after).digest;
-    last.max(highest(|it| it.started)).saturating_add(1 + salt % HISTORY_SPREAD)
+    last.max(latest_start).saturating_add(1 + salt % HISTORY_SPREAD)
 }

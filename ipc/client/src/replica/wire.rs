@@ -3,16 +3,14 @@
 //! Replicas of all releases ignore any bytes after the fields that they know, so extensions are appended.
 
 use super::nodes::{id_fields, set_fields, take_ids, take_sets};
-use super::report::{Configuration, Extension, Features, Rank, Report};
+use super::report::{Rank, Report};
 use super::version::{Epoch, Position, Version};
 use crate::Member;
 
 const VERSION: u8 = 1;
 /// Bytes in front of an update.
 pub const UPDATE_HEADER: usize = 10;
-/// Stands for `Report::witnessed == None`, since the field cannot be omitted if an extension follows. A witnessed rank
-/// is evidence that a log is complete only if the log has reached that rank. No log reaches this one, so a replica of
-/// release 0.3.0 never counts it as evidence.
+/// Stands for `Report::witnessed == None`. No log reaches this rank.
 const NOT_WITNESSED: Rank =
     Rank { epoch: Epoch { ring: u64::MAX, count: u64::MAX }, position: Position { index: u64::MAX, digest: 0 } };
 
@@ -35,19 +33,19 @@ pub struct Chunk<'a> {
 /// One message between replicas, which travels as one cpg message. It is unrelated to the frames of Totem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
-    /// Type 1: the number of nodes, the rank, the witnessed rank, and the extension in the order of its fields. A rank
-    /// is the ring number and count of its epoch, its index and its digest.
+    /// Type 1: the number of nodes, the rank, the witnessed rank, and the other fields of `Report` in their order.
     ///
-    /// The report of release 0.3.0 ends before the extension, and that of 0.4.0 before the extension's configuration.
-    /// The configuration is the number of listed nodes, their ids, the number of the log's sets, and those sets. A set
-    /// is its size, the number of its named nodes, and their ids. The report of 0.6.0 ends before the features: 1 for a
-    /// directory or else 0, 1 for a waiver or else 0, the number of waived nodes, and their ids.
+    /// A rank is the ring number and count of its epoch, its index and its digest. A list of nodes is their number and
+    /// their ids. The log's sets are their number, and the size and the named nodes of each. The waiver is 1 or 0, and
+    /// a list of nodes.
+    ///
+    /// A type 1 that ends early is reserved: it marks a replica of release 0.6.0 or earlier (see `older_report`).
     Report(Box<Report>),
     /// Type 2: the id and the update. Type 3, a barrier: the id.
     Entry { id: u64, update: Option<&'a [u8]> },
     /// Type 4: the sender holds the view's log up to this index.
     Ack(u64),
-    /// Type 5: the sender needs a snapshot.
+    /// Type 5: the sender needs a snapshot from the view's donor.
     Request,
     /// Type 6: a part of the snapshot of the view's donor.
     Chunk(Chunk<'a>),
@@ -55,11 +53,10 @@ pub enum Frame<'a> {
     Failure(&'a [u8]),
     /// Type 8: starts a view.
     Restart,
-    /// Type 8 with the field 1: forms the view from the reports so far. Release 0.3.0 reads it as `Restart`. So if a
-    /// replica of that release was left out as silent, it does not form a view of its own when it resumes.
+    /// Type 8 with the field 1: forms the view from the reports so far.
     Close,
     /// Type 9: the node and pid of the member that is to answer, and the need. This type and the next two serve every
-    /// transfer but a snapshot of the view's donor. Earlier releases ignore them, and so cannot mix up two transfers.
+    /// transfer but a snapshot of the view's donor.
     Ask { donor: Member, need: Need },
     /// Type 10: the need, and a chunk as in type 6.
     Answer { need: Need, chunk: Chunk<'a> },
@@ -151,53 +148,54 @@ fn take_chunk(mut bytes: &[u8]) -> Option<Chunk<'_>> {
 }
 
 fn report_fields(report: &Report) -> Vec<u64> {
-    let ranks = [report.rank, report.witnessed.unwrap_or(NOT_WITNESSED)];
     let mut fields = vec![report.nodes];
-    fields.extend(ranks.iter().flat_map(|it| [it.epoch.ring, it.epoch.count, it.position.index, it.position.digest]));
-    if let Some(it) = &report.extension {
-        fields.extend([it.incarnation, it.started, it.waits_for_all.into()]);
-        fields.extend([it.last_epoch.ring, it.last_epoch.count, it.last_history]);
-        fields.extend(it.version.fields());
-        if let Some(Configuration { listed, log_sets }) = &it.configuration {
-            fields.extend(id_fields(listed));
-            fields.extend(set_fields(log_sets));
-            if let Some(Features { has_directory, waived }) = &it.features {
-                fields.extend([u64::from(*has_directory), waived.is_some().into()]);
-                fields.extend(id_fields(&waived.clone().unwrap_or_default()));
-            }
-        }
+    for rank in [report.rank, report.witnessed.unwrap_or(NOT_WITNESSED)] {
+        fields.extend([rank.epoch.ring, rank.epoch.count, rank.position.index, rank.position.digest]);
     }
+    fields.extend([report.incarnation, report.started, report.waits_for_all.into()]);
+    fields.extend([report.last_epoch.ring, report.last_epoch.count, report.last_history]);
+    fields.extend(report.version.fields());
+    fields.extend(id_fields(&report.listed));
+    fields.extend(set_fields(&report.log_sets));
+    fields.extend([u64::from(report.has_directory), report.waived.is_some().into()]);
+    fields.extend(id_fields(&report.waived.clone().unwrap_or_default()));
     fields
 }
 
 fn take_report(bytes: &mut &[u8]) -> Option<Report> {
-    let (nodes, rank) = (take_u64(bytes)?, take_rank(bytes)?);
-    let witnessed = take_rank(bytes).filter(|rank| *rank != NOT_WITNESSED);
-    Some(Report { nodes, rank, witnessed, extension: take_extension(bytes) })
-}
-
-fn take_extension(bytes: &mut &[u8]) -> Option<Extension> {
-    Some(Extension {
+    Some(Report {
+        nodes: take_u64(bytes)?,
+        rank: take_rank(bytes)?,
+        witnessed: Some(take_rank(bytes)?).filter(|rank| *rank != NOT_WITNESSED),
         incarnation: take_u64(bytes)?,
         started: take_u64(bytes)?,
         waits_for_all: take_u64(bytes)? != 0,
         last_epoch: take_epoch(bytes)?,
         last_history: take_u64(bytes)?,
         version: Version::take(bytes)?,
-        configuration: take_configuration(bytes),
-        features: take_features(bytes),
+        listed: take_ids(bytes)?,
+        log_sets: take_sets(bytes)?,
+        has_directory: take_u64(bytes)? != 0,
+        waived: {
+            let has_waiver = take_u64(bytes)? != 0;
+            let nodes = take_ids(bytes)?;
+            has_waiver.then_some(nodes)
+        },
     })
 }
 
-fn take_configuration(bytes: &mut &[u8]) -> Option<Configuration> {
-    Some(Configuration { listed: take_ids(bytes)?, log_sets: take_sets(bytes)? })
-}
+/// Recognizes the report of a replica of release 0.6.0 or earlier in bytes that are no `Frame`, and returns the highest
+/// epoch in it. Such a report is a prefix of the current one, and reaches at least to the end of the rank.
+pub fn older_report(bytes: &[u8]) -> Option<Epoch> {
+    /// The bytes from the end of the rank to `Report::last_epoch`.
+    const BEFORE_LAST_EPOCH: usize = 7 * 8;
 
-fn take_features(bytes: &mut &[u8]) -> Option<Features> {
-    let has_directory = take_u64(bytes)? != 0;
-    let has_waiver = take_u64(bytes)? != 0;
-    let nodes = take_ids(bytes)?;
-    Some(Features { has_directory, waived: has_waiver.then_some(nodes) })
+    let mut rest = bytes.strip_prefix(&[VERSION, 1])?;
+    let _nodes = take_u64(&mut rest)?;
+    let rank = take_rank(&mut rest)?;
+    let mut later_fields = rest.get(BEFORE_LAST_EPOCH..).unwrap_or_default();
+    let last_epoch = take_epoch(&mut later_fields).unwrap_or_default();
+    Some(rank.epoch.max(last_epoch))
 }
 
 fn take_rank(bytes: &mut &[u8]) -> Option<Rank> {

@@ -7,7 +7,7 @@ use super::batch::Chain;
 use super::segments;
 use super::snapshot::{self, Draft, SnapshotReader};
 use super::Home;
-use crate::replica::image::{self, Format};
+use crate::replica::image;
 use crate::replica::log::Log;
 use crate::replica::version::{Position, Version};
 
@@ -26,7 +26,6 @@ pub enum Job {
     /// As [`Draft::unpack`].
     Unpack {
         file: u64,
-        format: Format,
     },
     /// As [`Draft::read_next`].
     Read {
@@ -97,8 +96,8 @@ impl JobRunner {
                 let snapshot = self.take_draft(file)?.seal(&self.home, &version)?;
                 Ok(Done::Sealed { file, size: snapshot.size() })
             }
-            Job::Unpack { file, format } => {
-                let image = self.take_draft(file)?.unpack(&self.home, format)?;
+            Job::Unpack { file } => {
+                let image = self.take_draft(file)?.unpack(&self.home)?;
                 Ok(Done::Unpacked { file, image })
             }
             Job::Read { file, len } => Ok(Done::Read { file, bytes: self.draft(file)?.read_next(len)? }),

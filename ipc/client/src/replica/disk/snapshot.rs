@@ -12,7 +12,7 @@ use crc32fast::Hasher;
 use super::files::{damage, File};
 use super::label::{self, Tag};
 use super::Home;
-use crate::replica::image::{self, Format};
+use crate::replica::image;
 use crate::replica::log::Log;
 use crate::replica::version::Version;
 use crate::replica::wire::put_u64s;
@@ -186,7 +186,7 @@ impl Draft {
 
     /// Turns a received image into a synced snapshot file, and returns that with the image's log. Returns `None` if the
     /// bytes are no image.
-    pub fn unpack(mut self, home: &Home, format: Format) -> io::Result<Option<(SnapshotReader, Log)>> {
+    pub fn unpack(mut self, home: &Home) -> io::Result<Option<(SnapshotReader, Log)>> {
         let Some(length_at) = self.size.checked_sub(8) else { return Ok(None) };
         let mut length = [0; 8];
         self.file.read(length_at, &mut length)?;
@@ -199,7 +199,7 @@ impl Draft {
         let mut image_checksum = snapshot_checksum.clone();
         image_checksum.update(&suffix);
         self.verify(image_checksum)?;
-        let Some(log) = image::parse_log(&suffix[..suffix.len() - 8], format) else { return Ok(None) };
+        let Some(log) = image::parse_log(&suffix[..suffix.len() - 8]) else { return Ok(None) };
 
         self.file.truncate(size)?;
         self.size = size;

@@ -215,23 +215,3 @@ fn every_node_can_be_replaced_without_a_loss() {
     assert!(world.update(5));
     assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
 }
-
-/// A replica of release 0.4.0 would continue here, so one of this release must do the same.
-#[test]
-fn a_view_with_a_report_of_release_0_4_0_is_judged_by_the_configured_nodes() {
-    let mut world = World::new(1, 3);
-    assert!(world.update(0));
-    let before = stamp(&world, 0);
-    for node in [1, 2] {
-        world.shut_down(node);
-        world.unlist(node);
-    }
-    world.reload(0);
-    pump_edited(&mut world, |_, mut frame| {
-        if let Frame::Report(report) = &mut frame {
-            report.extension.as_mut().expect("an extension").configuration = None;
-        }
-        Some(frame)
-    });
-    assert!(world.update(0) && stamp(&world, 0).history == before.history);
-}

@@ -10,6 +10,7 @@ mod history;
 mod hosts;
 mod leases;
 mod losses;
+mod older;
 mod operator;
 mod starts;
 mod world;
@@ -20,8 +21,9 @@ use std::time::{Duration, Instant};
 use self::history::{Callback, SNAPSHOTS};
 use self::world::{Delivery, World};
 use super::log::Log;
+use super::nodes::NodeSet;
 use super::reception::Reception;
-use super::report::{Extension, Rank, Report, Reports};
+use super::report::{Rank, Report, Reports};
 use super::version::{Epoch, Position, Version};
 use super::view::{Cluster, View};
 use super::wire::{Chunk, Need};
@@ -195,9 +197,29 @@ fn rank(ring: u64, index: u64) -> Rank {
     Rank { epoch: Epoch { ring, count: ring.min(1) }, position: Position { index, digest: 0 } }
 }
 
-/// Forms a view of three nodes from reports of release 0.3.0.
+/// The report of a replica in memory, whose log was written by the nodes 1 to 3.
+fn report(rank: Rank, witnessed: Option<Rank>) -> Report {
+    let listed = BTreeSet::from([1, 2, 3]);
+    Report {
+        rank,
+        witnessed,
+        nodes: 3,
+        incarnation: 1,
+        started: 0,
+        waits_for_all: false,
+        last_epoch: rank.epoch,
+        last_history: 0,
+        version: Version::at(rank.position),
+        log_sets: [NodeSet::new(3, listed.clone())].into(),
+        listed,
+        has_directory: false,
+        waived: None,
+    }
+}
+
+/// Forms a view of three nodes from the rank and the witnessed rank of each member.
 fn form(reports: &[(Member, Rank, Option<Rank>)]) -> Option<View> {
-    let report = |&(member, rank, witnessed)| (member, Report { rank, witnessed, nodes: 3, extension: None });
+    let report = |&(member, rank, witnessed)| (member, report(rank, witnessed));
     let reports = Reports::from_iter(reports.iter().map(report));
     View::form(&reports, &Cluster { members: reports.keys().copied().collect(), ring: 12, ..Cluster::default() }).ok()
 }
@@ -236,26 +258,15 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
             version.position = version.position.after(id);
             version.mark_written();
         }
-        let (rank, last_epoch, last_history) = (Rank { epoch, position: version.position }, epoch, history);
-        let (incarnation, started, waits_for_all, configuration, features) = (1, 0, false, None, None);
-        let extension = Extension {
-            incarnation,
-            started,
-            waits_for_all,
-            last_epoch,
-            last_history,
-            version,
-            configuration,
-            features,
-        };
-        Report { rank, witnessed: None, nodes: 3, extension: Some(extension) }
+        let rank = Rank { epoch, position: version.position };
+        Report { last_history: history, version, ..report(rank, None) }
     };
     for updates in [0, 1] {
         let ([first, second], stale) = ([1, 2].map(|node| Member { node, pid: 1 }), report(5, 100, 8, 2));
         let reports = Reports::from([(first, stale.clone()), (second, report(20, 200, 16, updates))]);
         let cluster = Cluster { members: vec![first, second], ring: 20, ..Cluster::default() };
         let view = View::form(&reports, &cluster).expect("a majority");
-        assert_eq!((view.donor, view.loss_of(&stale.version())), (second, None));
+        assert_eq!((view.donor, view.loss_of(&stale.version)), (second, None));
     }
 }
 

@@ -12,6 +12,7 @@ use evensong_lab::dice::Dice;
 use super::checks::Success;
 use super::history::{Callback, History, PANICS_IN, TRANSFERS_FAIL};
 use super::hosts::{Directories, DiskWork, Hosts};
+use super::older::Release;
 use super::operator::{Nodelist, Nodelists};
 use crate::replica::current::{Current, Outcome};
 use crate::replica::protocol::Protocol;
@@ -103,6 +104,8 @@ pub struct World {
     pub hosts: Hosts,
     /// The initial states that count, for the next process on each node.
     pub initial_states: BTreeMap<u32, History>,
+    /// The release of the next process on each node, unless that is the current one.
+    pub releases: BTreeMap<u32, Release>,
     /// The lease of the processes that start from now on.
     pub lease: Option<Duration>,
     /// The `wait_for_all` option of the next process that resumes a saved state.
@@ -112,6 +115,8 @@ pub struct World {
     /// The ring sequence number of each node.
     numbers: Vec<u64>,
     pub processes: BTreeMap<Member, Process>,
+    /// The release of every process so far, because a message can outlive its sender.
+    pub started: BTreeMap<Member, Release>,
     /// The state that the application on each node has saved.
     saved: BTreeMap<u32, (History, Version)>,
     /// The source of unique pids and update values.
@@ -162,11 +167,13 @@ impl World {
             nodelists: Nodelists::new(nodes),
             hosts: Hosts::new(directories),
             initial_states: BTreeMap::new(),
+            releases: BTreeMap::new(),
             lease: None,
             waits_for_all: false,
             parts: vec![4; nodes],
             numbers: vec![4; nodes],
             processes: BTreeMap::new(),
+            started: BTreeMap::new(),
             saved: BTreeMap::new(),
             counter: 0,
             applied: Vec::new(),
@@ -207,7 +214,13 @@ impl World {
     }
 
     pub fn deliver(&mut self, members: &[Member], delivery: &Delivery) {
-        members.iter().for_each(|member| self.process(*member).events.push_back(delivery.clone()));
+        for member in members {
+            let mut delivery = delivery.clone();
+            if let (Delivery::Message(sender, bytes), Release::Current) = (&mut delivery, self.started[member]) {
+                self.started[sender].shorten_report(bytes);
+            }
+            self.process(*member).events.push_back(delivery);
+        }
     }
 
     pub fn announce(&mut self, part: u64) {
@@ -255,6 +268,8 @@ impl World {
         let mut current = protocol.adopt(state);
         let disk = opened.map(|opened| DiskWork::recover(opened, &mut protocol, &mut current, self.now));
         let held = current.state.bytes.clone();
+        let release = self.releases.get(&node).copied().unwrap_or(Release::Current);
+        self.started.insert(member, release);
         let process = Process {
             protocol,
             current,

@@ -1,0 +1,222 @@
+//! Groups with replicas of release 0.6.0 or earlier.
+//!
+//! All simulated processes run the current protocol. A process of an older release differs in its report, which the
+//! current processes receive as that release encodes it. The other processes receive the whole report, so they count
+//! the older member and form views with it, as those of 0.7.0 do.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::hosts::Directories;
+use super::world::{Delivery, World};
+use super::{finish, rank, report, seed_range, seeds};
+use crate::replica::report::Report;
+use crate::replica::wire::{self, Frame};
+use crate::{Error, Member, Result, Wait};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Release {
+    V0_3,
+    V0_4,
+    V0_6,
+    V0_7,
+    Current,
+}
+
+const OLDER: [Release; 3] = [Release::V0_3, Release::V0_4, Release::V0_6];
+
+impl Release {
+    /// Cuts off the fields that this release lacks, if the message is a report.
+    pub fn shorten_report(self, message: &mut Vec<u8>) {
+        if !OLDER.contains(&self) {
+            return;
+        }
+        let Some(Frame::Report(report)) = Frame::decode(message) else { return };
+        let waived = report.waived.as_ref().map_or(0, BTreeSet::len);
+        let len = match self {
+            Release::V0_3 if report.witnessed.is_none() => 2 + 8 * 5,
+            Release::V0_3 => 2 + 8 * 9,
+            Release::V0_4 => 2 + 8 * (15 + report.version.fields().count()),
+            _ => message.len() - 8 * (3 + waived),
+        };
+        message.truncate(len);
+    }
+}
+
+fn restart_as(world: &mut World, node: u32, release: Release) {
+    world.releases.insert(node, release);
+    world.restart(node);
+}
+
+/// A group with some updates, whose nodes run these releases.
+fn group(releases: &[Release], directories: Directories) -> World {
+    let mut world = World::vacant(1, releases.len(), directories);
+    world.releases = (0..).zip(releases.iter().copied()).collect();
+    world.start_for_the_first_time();
+    assert!(world.update(0));
+    world
+}
+
+fn refusal(world: &World, nodes: &[u32]) -> Result<()> {
+    Err(Error::Unavailable(Wait::OlderReplicas(nodes.iter().map(|node| world.on(*node)).collect())))
+}
+
+fn state(world: &World, node: u32) -> Vec<u8> {
+    world.processes[&world.on(node)].current.state.bytes.clone()
+}
+
+#[test]
+fn a_report_of_each_older_release_is_recognized_with_its_highest_epoch() {
+    let report = Report { last_epoch: rank(12, 0).epoch, ..report(rank(8, 5), None) };
+    for (release, ring) in OLDER.into_iter().zip([8, 12, 12]) {
+        let mut message = Vec::new();
+        Frame::Report(Box::new(report.clone())).encode(&mut message);
+        release.shorten_report(&mut message);
+        assert_eq!(Frame::decode(&message), None);
+        assert_eq!(wire::older_report(&message), Some(rank(ring, 0).epoch));
+    }
+}
+
+#[test]
+fn a_replica_that_joins_older_ones_names_them_and_holds_up_none_of_their_updates() {
+    for release in OLDER {
+        let mut world = group(&[release; 3], Directories::None);
+        restart_as(&mut world, 2, Release::Current);
+        assert!(world.update(0));
+        assert_eq!(world.readiness(), [Ok(()), Ok(()), refusal(&world, &[0, 1])]);
+        assert!(!world.update(2));
+        assert_eq!((world.refused.len(), state(&world, 2).len()), (4, 0));
+    }
+}
+
+#[test]
+fn replicas_keep_their_state_while_an_older_one_is_present_and_continue_when_it_has_left() {
+    for release in OLDER {
+        for directories in [Directories::None, Directories::All] {
+            let mut world = group(&[Release::Current; 3], directories);
+            let before = state(&world, 0);
+            restart_as(&mut world, 2, release);
+            assert!(!world.update(0) && !world.update(2));
+            assert_eq!(world.readiness()[..2], [refusal(&world, &[2]), refusal(&world, &[2])]);
+            assert_eq!([state(&world, 0), state(&world, 1)], [before.clone(), before.clone()]);
+            world.end(2);
+            assert!(world.update(0));
+            assert_eq!(finish(&mut world).len(), 8);
+        }
+    }
+}
+
+#[test]
+fn a_replica_gets_the_updates_that_0_7_0_has_made_with_an_older_member() {
+    let mut world = group(&[Release::Current, Release::V0_7, Release::V0_7], Directories::None);
+    restart_as(&mut world, 2, Release::V0_6);
+    assert!(world.update(1));
+    assert_eq!(world.readiness(), [refusal(&world, &[2]), Ok(()), Ok(())]);
+    restart_as(&mut world, 2, Release::V0_7);
+    assert!(world.update(0));
+    assert_eq!(finish(&mut world).len(), 12);
+}
+
+/// The others ignore a late `Close`. If it made the current replicas form a view of their own, their acknowledgements
+/// would count in the view of the others.
+#[test]
+fn no_message_and_no_change_makes_a_replica_send_while_an_older_one_is_present() {
+    let mut world = group(&[Release::Current; 3], Directories::None);
+    restart_as(&mut world, 2, Release::V0_6);
+    world.settle();
+    let [current, older] = [0, 2].map(|node| world.on(node));
+    let message = |frame: Frame<'_>| {
+        let mut bytes = Vec::new();
+        frame.encode(&mut bytes);
+        Delivery::Message(older, bytes)
+    };
+    let reload = Delivery::Reload([0, 1, 2, 3].into());
+    for delivery in [message(Frame::Close), message(Frame::Restart), Delivery::Ring(40, 3), reload] {
+        world.deliver(&[current], &delivery);
+        world.run(current, usize::MAX, usize::MAX);
+        assert_eq!((world.process(current).sent.len(), &world.readiness()[0]), (0, &refusal(&world, &[2])));
+    }
+}
+
+#[test]
+fn a_current_report_from_the_pid_of_an_older_member_ends_the_refusal() {
+    let mut world = group(&[Release::Current; 3], Directories::None);
+    let all = [0, 1, 2].map(|node| world.on(node));
+    let mut whole = Vec::new();
+    Frame::Report(Box::new(report(rank(0, 0), None))).encode(&mut whole);
+    let mut short = whole.clone();
+    Release::V0_6.shorten_report(&mut short);
+    world.deliver(&all, &Delivery::Message(all[2], short));
+    assert!(!world.update(0));
+    world.deliver(&all, &Delivery::Message(all[2], whole));
+    world.pump();
+    assert!(world.update(0));
+}
+
+/// The replica of 0.7.0 logs entries in a view that counts the reports of the current ones. Those then go on without
+/// it, on the same ring. Its longer log must not outrank what they commit.
+#[test]
+fn a_refused_view_cannot_outrank_a_later_one() {
+    let mut world = group(&[Release::V0_7, Release::Current, Release::Current], Directories::None);
+    world.releases.insert(0, Release::V0_6);
+    world.start(0);
+    let previous = world.on(0);
+    let older = *world.processes.keys().rfind(|member| member.node == 0).expect("a process");
+    for value in 100..120_u32 {
+        world.submit(previous, value.to_le_bytes().to_vec(), value, None);
+    }
+    world.pump();
+    world.process(previous).is_stopped = true;
+    world.processes.remove(&older);
+    world.announce(world.part(previous));
+    world.pump();
+    world.now += Duration::from_secs(2);
+    assert!(world.update(1));
+    finish(&mut world);
+}
+
+#[test]
+fn no_mixture_of_releases_loses_or_reorders_an_update() {
+    let releases = [Release::V0_3, Release::V0_4, Release::V0_6, Release::V0_7, Release::V0_7, Release::Current];
+    let mut steps_with_both = 0;
+    for seed in seed_range() {
+        println!("seed {seed}");
+        let directories = [Directories::None, Directories::None, Directories::All][seed as usize % 3];
+        let nodes = 3 + seed as usize / 3 % 3;
+        let mut world = World::vacant(seed, nodes, directories);
+        world.releases = (1..nodes as u32).map(|node| (node, Release::V0_7)).collect();
+        world.start_for_the_first_time();
+        for _ in 0..2000 {
+            if world.dice.below(100) == 0 {
+                let node = world.dice.below(nodes) as u32;
+                let release = if world.dice.below(3) == 0 { Release::Current } else { *world.dice.of(&releases) };
+                world.releases.insert(node, release);
+            }
+            world.step();
+            let readiness = world.readiness();
+            let refuses = readiness.iter().any(|it| matches!(it, Err(Error::Unavailable(Wait::OlderReplicas(_)))));
+            steps_with_both += u64::from(refuses && readiness.contains(&Ok(())));
+        }
+        upgrade_all(&mut world);
+        finish(&mut world);
+        assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
+    }
+    // Some replicas must have been ready while others were refusing, in ten steps of a seed on average.
+    assert!(steps_with_both > 10 * seeds(), "{steps_with_both}");
+}
+
+/// Lets the older processes send current reports from now on. A restart instead could lose the state of a majority.
+fn upgrade_all(world: &mut World) {
+    world.releases.clear();
+    for member in Vec::<Member>::from_iter(world.processes.keys().copied()) {
+        if OLDER.contains(&world.started[&member]) {
+            world.started.insert(member, Release::V0_7);
+        }
+    }
+    for node in 0..world.nodes() as u32 {
+        if world.processes.keys().all(|member| member.node != node) {
+            world.start(node);
+        }
+    }
+    world.form_rings(vec![1; world.nodes()]);
+}
