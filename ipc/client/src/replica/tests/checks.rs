@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::trace;
 use super::world::{Call, World};
 use crate::replica::current::{Current, Outcome};
 use crate::{Error, Loss, Member, Stamp};
@@ -23,6 +24,7 @@ impl World {
     pub fn collect_losses(&mut self, member: Member) {
         let process = self.processes.get_mut(&member).expect("a process");
         for loss in process.losses.try_iter() {
+            trace::record_text("loss", &[member.pid.into()], &loss);
             assert!(self.allows_loss, "a loss was reported although the faults permit none: {loss}");
             process.is_warned |= matches!(loss, Loss::Discards { .. });
             let nodes = BTreeSet::from_iter(process.protocol.members().map(|id| id.node));
@@ -41,6 +43,10 @@ impl World {
     pub fn check_state(&mut self, member: Member) {
         self.check_version(member);
         let process = self.processes.get_mut(&member).expect("a process");
+        let protocol = &process.protocol;
+        let members = protocol.members().count() as u64;
+        let status = [member.pid.into(), members, protocol.readiness().is_ok().into(), protocol.is_durable().into()];
+        trace::record_text("status", &status, protocol.obstacle());
         let bytes = &process.current.state.bytes;
         if process.protocol.readiness().is_ok() {
             assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
@@ -54,6 +60,12 @@ impl World {
 
     pub fn check_call(&mut self, member: Member, call: Call, outcome: Outcome<(usize, Stamp)>) {
         *self.open_calls.entry(member).or_default() -= 1;
+        let pid = u64::from(member.pid);
+        match &outcome {
+            Outcome::Applied((_, stamp)) => trace::record("applied", &[pid, stamp.history, stamp.position], &[]),
+            Outcome::Passed(restores) => trace::record("read", &[pid, *restores], &[]),
+            Outcome::Failed(error) => trace::record_text("failed", &[pid], error),
+        }
         let bytes = &self.processes[&member].current.state.bytes;
         match (call, outcome) {
             (Call::Update { value, losses, successes }, Outcome::Applied((len, stamp))) => {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use evensong_lab::dice::Dice;
 use parking_lot::Mutex;
 
+use super::trace;
 use crate::replica::disk::{File, Files};
 
 /// A torn write is kept or lost in parts of this size. Real sectors are larger, but so are real batches.
@@ -195,6 +196,7 @@ impl Disk {
 
 impl Files for Disk {
     fn list(&self) -> io::Result<Vec<String>> {
+        trace::record("list", &[], &[]);
         let platter = self.0.lock();
         let mut names = Vec::from_iter(platter.names.keys().filter_map(|name| name.split('/').next()));
         names.dedup();
@@ -202,6 +204,7 @@ impl Files for Disk {
     }
 
     fn create(&self, name: &str) -> io::Result<Arc<dyn File>> {
+        trace::record_text("create", &[], name);
         let mut platter = self.0.lock();
         platter.permit()?;
         let inode = platter.inodes.len();
@@ -211,10 +214,12 @@ impl Files for Disk {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
+        trace::record_text("open", &[], name);
         Ok(self.handle(name, self.0.lock().inode(name)?))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
+        trace::record_text("remove", &[], name);
         let mut platter = self.0.lock();
         platter.permit()?;
         platter.inode(name)?;
@@ -223,6 +228,7 @@ impl Files for Disk {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        trace::record_text("rename", &[], format_args!("{from} {to}"));
         let mut platter = self.0.lock();
         platter.permit()?;
         let inode = platter.inode(from)?;
@@ -235,6 +241,7 @@ impl Files for Disk {
     }
 
     fn sync(&self) -> io::Result<()> {
+        trace::record("sync directory", &[], &[]);
         let mut platter = self.0.lock();
         platter.permit()?;
         if platter.omitted != Some(Omitted::Directory) {
@@ -256,6 +263,7 @@ impl File for Handle {
     }
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        trace::record("read", &[self.inode as u64, offset, buffer.len() as u64], &[]);
         let platter = self.disk.0.lock();
         let bytes = platter.inodes[self.inode].cached.get(offset as usize..offset as usize + buffer.len());
         buffer.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
@@ -264,6 +272,7 @@ impl File for Handle {
 
     /// A write that fails has written a part of its bytes.
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        trace::record("write", &[self.inode as u64, offset], bytes);
         let mut platter = self.disk.0.lock();
         let permitted = platter.permit();
         let len = if permitted.is_ok() { bytes.len() } else { platter.dice.below(bytes.len() + 1) };
@@ -272,6 +281,7 @@ impl File for Handle {
     }
 
     fn truncate(&self, size: u64) -> io::Result<()> {
+        trace::record("truncate", &[self.inode as u64, size], &[]);
         let mut platter = self.disk.0.lock();
         platter.permit()?;
         platter.inodes[self.inode].change(Change::Truncate(size as usize));
@@ -280,6 +290,7 @@ impl File for Handle {
 
     /// After a sync that fails, the cache keeps bytes that no later sync writes, as on Linux.
     fn sync(&self) -> io::Result<()> {
+        trace::record("sync", &[self.inode as u64], &[]);
         let platter = &mut *self.disk.0.lock();
         if let Err(error) = platter.permit() {
             platter.inodes[self.inode].sync_at_random(&mut platter.dice);

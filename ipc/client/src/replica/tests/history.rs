@@ -1,9 +1,10 @@
 //! The application of the simulated replicas: a state that records what it receives, and that fails on demand.
 
 use std::cell::Cell;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::io;
 
+use super::trace;
+use crate::replica::version::Position;
 use crate::{ReplicaId, Stamp, StateMachine, Update};
 
 thread_local!(pub static TRANSFERS_FAIL: Cell<bool> = const { Cell::new(false) });
@@ -47,36 +48,52 @@ pub struct History {
 }
 
 impl History {
-    fn mix(&mut self, value: impl Hash) {
-        self.digest = BuildHasherDefault::<DefaultHasher>::default().hash_one((self.digest, value));
+    fn mix(&mut self, numbers: &[u64], bytes: &[u8]) {
+        let bytes = bytes.iter().copied().map(u64::from);
+        let start = Position { index: 0, digest: self.digest };
+        self.digest = numbers.iter().copied().chain(bytes).fold(start, Position::after).digest;
     }
+}
+
+fn fields(id: ReplicaId, stamp: Stamp) -> [u64; 5] {
+    [id.node.into(), id.pid.into(), id.incarnation, stamp.history, stamp.position]
 }
 
 impl StateMachine for History {
     type Output = (usize, Stamp);
 
     fn execute(&mut self, update: Update<'_>) -> (usize, Stamp) {
-        self.mix((update.data, update.sender, update.stamp));
+        trace::record("execute", &fields(update.sender, update.stamp), update.data);
+        self.mix(&fields(update.sender, update.stamp), update.data);
         Callback::Execute.may_panic();
         self.bytes.extend_from_slice(update.data);
         (self.bytes.len(), update.stamp)
     }
 
     fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
-        self.mix((members, stamp));
+        for member in members {
+            trace::record("member", &fields(*member, stamp), &[]);
+            self.mix(&fields(*member, stamp), &[]);
+        }
         Callback::SetMembers.may_panic();
     }
 
     fn save(&self) -> io::Result<Vec<u8>> {
+        trace::record("save", &[], &self.bytes);
         SNAPSHOTS.set(SNAPSHOTS.get() + 1);
         Callback::Save.may_panic();
-        let snapshot = [&self.bytes[..], &self.digest.to_le_bytes()].concat();
-        (!TRANSFERS_FAIL.get()).then_some(snapshot).ok_or(io::ErrorKind::Other.into())
+        if TRANSFERS_FAIL.get() {
+            return Err(io::ErrorKind::Other.into());
+        }
+        Ok([&self.bytes[..], &self.digest.to_le_bytes()].concat())
     }
 
     fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()> {
-        let (bytes, digest) =
-            snapshot.split_last_chunk().filter(|_| !TRANSFERS_FAIL.get()).ok_or(io::ErrorKind::Other)?;
+        trace::record("load", &[], &snapshot);
+        if TRANSFERS_FAIL.get() {
+            return Err(io::ErrorKind::Other.into());
+        }
+        let (bytes, digest) = snapshot.split_last_chunk().ok_or(io::ErrorKind::Other)?;
         self.digest = u64::from_le_bytes(*digest);
         Callback::Load.may_panic();
         self.bytes = bytes.to_vec();

@@ -13,6 +13,7 @@ mod losses;
 mod older;
 mod operator;
 mod starts;
+mod trace;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};

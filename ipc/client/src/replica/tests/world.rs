@@ -14,6 +14,7 @@ use super::history::{Callback, History, PANICS_IN, TRANSFERS_FAIL};
 use super::hosts::{Directories, DiskWork, Hosts};
 use super::older::Release;
 use super::operator::{Nodelist, Nodelists};
+use super::trace;
 use crate::replica::current::{Current, Outcome};
 use crate::replica::protocol::Protocol;
 use crate::{Error, Loss, Member, OnLoss, ReplicaOptions, Result, Stamp, Version};
@@ -520,7 +521,13 @@ impl World {
             return Err(error);
         }
         let send = |frame: &[u8]| {
-            Ok(space.checked_sub(1).map(|left| (space = left, sent.push_back(frame.to_vec()))).is_some())
+            trace::record("send", &[member.pid.into(), space.min(1) as u64], frame);
+            if space == 0 {
+                return Ok(false);
+            }
+            space -= 1;
+            sent.push_back(frame.to_vec());
+            Ok(true)
         };
         protocol.flush(now, send).expect("sending does not fail");
         protocol.expire(now);
