@@ -45,7 +45,9 @@ pub struct AsyncReplica<S: StateMachine> {
 impl<S: StateMachine> AsyncReplica<S> {
     /// As [`Replica::join_with`](crate::Replica::join_with).
     pub async fn join(daemon: &Daemon, name: &str, initial: S, options: ReplicaOptions) -> Result<AsyncReplica<S>> {
-        let (daemon, name, timeout) = (daemon.clone(), name.to_owned(), options.timeout);
+        let daemon = daemon.clone();
+        let name = name.to_owned();
+        let timeout = options.timeout;
         let start = unblock(move || Start::prepare(&daemon, &name, options)).await?;
         let connection = start.sender();
         let mut closer = Closer(Some(connection.clone()));

@@ -1,7 +1,7 @@
 //! Leader election on replicated state.
 //!
 //! `office` is the state machine, which elects the first candidate and deposes a leader that has departed. The lease in
-//! `replica::lease` makes a hung candidate depart.
+//! `replica::protocol::lease` makes a hung candidate depart.
 
 mod office;
 mod options;

@@ -6,70 +6,31 @@
 //! bytes, and its entries, which are encoded as in an `image`.
 
 use super::label::{self, Tag};
-use crate::replica::image;
-use crate::replica::log::Log;
-use crate::replica::nodes::{set_fields, take_sets, NodeSets};
-use crate::replica::version::{Epoch, Position, Version};
-use crate::replica::wire::{put_u64s, take_epoch, take_position, take_u64};
+use crate::replica::fields::{put_bytes, put_u64s, take_bytes, take_u64};
+use crate::replica::model::image;
+use crate::replica::model::log::Log;
+use crate::replica::model::nodes::{set_fields, take_sets};
+use crate::replica::model::work::{Batch, Run, Standing};
+use crate::replica::public::{Epoch, Position, Version};
 
 const TAG: Tag = *b"evrl";
 pub const HEADER: usize = label::OVERHEAD + 24;
 
-/// What a replica must remember besides its entries. Every batch has all of it, so only the last one counts.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Standing {
-    /// The number of the snapshot file from which the log continues; 0 if the directory has no state yet.
-    pub snapshot: u64,
-    /// The highest epoch, and the last history, of the views that the replica has entered.
-    pub promised: Epoch,
-    pub last_history: u64,
-    /// The view that has written the log. It has the default value if the log counts only as a saved copy.
-    pub epoch: Epoch,
-    pub sets: NodeSets,
-}
-
-/// Entries that replace whatever the log has after a position.
-#[derive(Debug)]
-pub struct Run<Bytes> {
-    pub after: Position,
-    pub entries: Bytes,
-}
-
-/// A batch that is to be written.
-#[derive(Debug)]
-pub struct Batch {
-    /// The index up to which the replica has applied the log. Those entries are committed.
-    pub applied: u64,
-    pub runs: Vec<Run<Vec<u8>>>,
-    pub standing: Standing,
-    /// The index of the standing's snapshot. This field and the next are not stored.
-    pub snapshot_index: Option<u64>,
-    /// How many bytes of the log are to be kept for other replicas, even if the snapshot covers them.
-    pub retained: u64,
-}
-
-impl Batch {
-    /// The lowest index that any of its runs follows.
-    pub fn lowest(&self) -> Option<u64> {
-        self.runs.iter().map(|run| run.after.index).min()
+pub fn encode(batch: &Batch, salt: u64, serial: u64) -> Vec<u8> {
+    let mut bytes = vec![0; HEADER];
+    put_u64s(&mut bytes, [batch.applied, batch.runs.len() as u64]);
+    for run in &batch.runs {
+        put_u64s(&mut bytes, [run.after.index, run.after.digest]);
+        put_bytes(&mut bytes, &run.entries);
     }
+    let Standing { snapshot, promised, last_history, epoch, sets } = &batch.standing;
+    put_u64s(&mut bytes, [*snapshot, promised.ring, promised.count, *last_history, epoch.ring, epoch.count]);
+    put_u64s(&mut bytes, set_fields(sets));
 
-    pub fn encode(&self, salt: u64, serial: u64) -> Vec<u8> {
-        let mut bytes = vec![0; HEADER];
-        put_u64s(&mut bytes, [self.applied, self.runs.len() as u64]);
-        for run in &self.runs {
-            put_u64s(&mut bytes, [run.after.index, run.after.digest]);
-            image::put_bytes(&mut bytes, &run.entries);
-        }
-        let Standing { snapshot, promised, last_history, epoch, sets } = &self.standing;
-        put_u64s(&mut bytes, [*snapshot, promised.ring, promised.count, *last_history, epoch.ring, epoch.count]);
-        put_u64s(&mut bytes, set_fields(sets));
-
-        let (header, payload) = bytes.split_at_mut(HEADER);
-        let numbers = [serial, payload.len() as u64, crc32fast::hash(payload).into()];
-        header.copy_from_slice(&label::encode_numbers(TAG, salt, numbers));
-        bytes
-    }
+    let (header, payload) = bytes.split_at_mut(HEADER);
+    let numbers = [serial, payload.len() as u64, crc32fast::hash(payload).into()];
+    header.copy_from_slice(&label::encode_numbers(TAG, salt, numbers));
+    bytes
 }
 
 /// A batch that has been read, and whose checksums are right.
@@ -93,8 +54,8 @@ impl<'a> StoredBatch<'a> {
         let applied = take_u64(&mut payload)?;
         let mut runs = Vec::new();
         for _ in 0..take_u64(&mut payload)? {
-            let after = take_position(&mut payload)?;
-            runs.push(Run { after, entries: image::take_bytes(&mut payload)? });
+            let after = Position::take(&mut payload)?;
+            runs.push(Run { after, entries: take_bytes(&mut payload)? });
         }
         Some(StoredBatch { bytes: &bytes[..end], applied, runs, standing: payload })
     }
@@ -112,9 +73,9 @@ impl<'a> StoredBatch<'a> {
         let rest = &mut &self.standing[..];
         Some(Standing {
             snapshot: take_u64(rest)?,
-            promised: take_epoch(rest)?,
+            promised: Epoch::take(rest)?,
             last_history: take_u64(rest)?,
-            epoch: take_epoch(rest)?,
+            epoch: Epoch::take(rest)?,
             sets: take_sets(rest)?,
         })
     }

@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 
+use crate::replica::public::Source;
+
 /// How long a start waits for the lock. A replica that has just been dropped or killed may still be closing its files.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 const LOCK_RETRY: Duration = Duration::from_millis(10);
@@ -27,25 +29,11 @@ pub trait Files: Send + Sync {
 }
 
 /// An open file. A change of its bytes is permanent only after `sync`.
-pub trait File: Send + Sync {
+pub trait File: Source {
     fn size(&self) -> io::Result<u64>;
-    /// Fills the whole buffer.
-    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
     fn truncate(&self, size: u64) -> io::Result<()>;
     fn sync(&self) -> io::Result<()>;
-    /// The operating system's file, if there is one.
-    fn as_std(&self) -> Option<&fs::File>;
-
-    /// The bytes from `start` to `end`.
-    fn read_range(&self, start: u64, end: u64) -> io::Result<Vec<u8>> {
-        let len = usize::try_from(end - start).map_err(io::Error::other)?;
-        let mut bytes = Vec::new();
-        bytes.try_reserve_exact(len)?;
-        bytes.resize(len, 0);
-        self.read(start, &mut bytes)?;
-        Ok(bytes)
-    }
 
     fn read_all(&self) -> io::Result<Vec<u8>> {
         self.read_range(0, self.size()?)
@@ -167,12 +155,7 @@ struct OpenFile {
     file: fs::File,
 }
 
-impl File for OpenFile {
-    fn size(&self) -> io::Result<u64> {
-        let metadata = self.file.metadata().map_err(failure("examine", &self.path))?;
-        Ok(metadata.len())
-    }
-
+impl Source for OpenFile {
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         let Err(error) = self.file.read_exact_at(buffer, offset) else { return Ok(()) };
         let is_bad_sector = error.raw_os_error() == Some(Errno::EIO as i32);
@@ -181,6 +164,17 @@ impl File for OpenFile {
             return Err(damage(error.to_string()));
         }
         Err(error)
+    }
+
+    fn as_std(&self) -> Option<&fs::File> {
+        Some(&self.file)
+    }
+}
+
+impl File for OpenFile {
+    fn size(&self) -> io::Result<u64> {
+        let metadata = self.file.metadata().map_err(failure("examine", &self.path))?;
+        Ok(metadata.len())
     }
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
@@ -193,9 +187,5 @@ impl File for OpenFile {
 
     fn sync(&self) -> io::Result<()> {
         self.file.sync_data().map_err(failure("sync", &self.path))
-    }
-
-    fn as_std(&self) -> Option<&fs::File> {
-        Some(&self.file)
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 
 use super::files::{damage, Files};
 use super::label::{self, Tag, FORMAT};
-use crate::replica::wire::{put_u64s, take_u64};
+use crate::replica::fields::{put_u64s, take_u64};
 
 pub const NAME: &str = "identity";
 const UNFINISHED: &str = "identity.new";

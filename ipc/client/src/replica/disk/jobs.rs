@@ -4,76 +4,11 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use std::io;
 
 use super::batch::Chain;
-use super::segments;
-use super::snapshot::{self, Draft, SnapshotReader};
-use super::Home;
-use crate::replica::image;
-use crate::replica::log::Log;
-use crate::replica::version::{Position, Version};
-
-/// A request of the protocol. `file` is the number of a snapshot file, which its first job creates.
-#[derive(Debug)]
-pub enum Job {
-    Extend {
-        file: u64,
-        bytes: Vec<u8>,
-    },
-    /// As [`Draft::seal`].
-    Seal {
-        file: u64,
-        version: Version,
-    },
-    /// As [`Draft::unpack`].
-    Unpack {
-        file: u64,
-    },
-    /// As [`Draft::read_next`].
-    Read {
-        file: u64,
-        len: usize,
-    },
-    /// Reads the entries between two positions from the log, for a replica that has missed them.
-    Recall {
-        from: Position,
-        until: Position,
-    },
-    /// Removes a snapshot file, if it exists.
-    Discard {
-        file: u64,
-    },
-    RemoveSegments(Vec<String>),
-}
-
-/// The result of a batch or a job.
-#[derive(Debug)]
-pub enum Done {
-    /// The batch is synced, and has made these segments unnecessary.
-    Synced {
-        obsolete: Vec<String>,
-    },
-    Extended {
-        len: usize,
-    },
-    Sealed {
-        file: u64,
-        size: u64,
-    },
-    Unpacked {
-        file: u64,
-        image: Option<(SnapshotReader, Log)>,
-    },
-    Read {
-        file: u64,
-        bytes: Vec<u8>,
-    },
-    /// `entries` is `None` if the log does not have them all.
-    Recalled {
-        from: Position,
-        until: Position,
-        entries: Option<Vec<u8>>,
-    },
-    Removed,
-}
+use super::snapshot::{self, Draft};
+use super::{segments, Home};
+use crate::replica::model::image;
+use crate::replica::model::work::{Done, Job};
+use crate::replica::public::{Position, Version};
 
 /// Performs jobs in the order of their requests.
 pub struct JobRunner {

@@ -4,7 +4,7 @@
 //! of all those (4). Numbers are little-endian. The salt is a random number that ties a file to its directory. Later
 //! formats must keep this frame, so that this release can tell them from damage.
 
-use crate::replica::wire::put_u64s;
+use crate::replica::fields::put_u64s;
 
 /// The version of the format that this release reads and writes.
 pub const FORMAT: u32 = 1;

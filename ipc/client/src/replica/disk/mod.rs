@@ -1,6 +1,6 @@
 //! A replica's directory: the formats of its files, and all I/O on them.
 //!
-//! The protocol decides what is written (see `storage`), and hands it over as a [`Batch`] for the log or as a [`Job`].
+//! The protocol decides what is written, and hands it over as a batch for the log or as a job (see `model::work`).
 //! `docs/internals/REPLICATION.md` has the argument why no acknowledged update is lost, and `docs/reference/FORMATS.md`
 //! lists the files. Their formats are permanent.
 
@@ -13,39 +13,22 @@ mod opening;
 mod replay;
 mod segments;
 mod snapshot;
-mod threads;
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::Arc;
 
-pub use self::batch::{Batch, Run, Standing};
 #[cfg(test)]
 pub use self::files::File;
 pub use self::files::Files;
 use self::files::LockedDirectory;
 pub use self::identity::Owner;
-#[cfg(test)]
 pub use self::jobs::JobRunner;
-pub use self::jobs::{Done, Job};
 pub use self::opening::{open, Opened};
-pub use self::replay::{Contents, Recovered};
-#[cfg(test)]
+pub use self::replay::Contents;
 pub use self::segments::LogWriter;
-pub use self::snapshot::SnapshotReader;
-pub use self::threads::DiskThreads;
+use crate::replica::model::work::Limits;
 use crate::{Error, Result};
-
-/// Sizes in bytes. The simulation uses small ones.
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    /// A segment of the log ends when it has this size.
-    pub segment: u64,
-    /// The log is compacted when it has outgrown both this size and the snapshot.
-    pub log: u64,
-    /// A replica that has missed more gets a snapshot, because missed entries are transferred in memory.
-    pub catch_up: u64,
-}
 
 const LIMITS: Limits = Limits { segment: 4 << 20, log: 8 << 20, catch_up: 128 << 20 };
 

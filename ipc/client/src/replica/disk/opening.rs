@@ -7,13 +7,13 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::batch::{self, Standing};
 use super::files::{damage, is_damage, Files};
 use super::identity::{self, Owner};
 use super::replay::{Contents, Stored};
 use super::segments::{self, LogWriter, Segment};
-use super::{snapshot, Home, Limits};
-use crate::replica::Found;
+use super::{batch, snapshot, Home};
+use crate::replica::model::work::{Limits, Standing};
+use crate::replica::public::Found;
 
 /// A directory that is ready for use.
 pub struct Opened {

@@ -3,15 +3,13 @@
 
 use std::io;
 
-use super::batch::{Chain, Standing};
+use super::batch::Chain;
 use super::segments::Segment;
-use super::snapshot::SnapshotReader;
-use super::{Home, Limits};
-use crate::replica::compaction::Root;
-use crate::replica::current::Current;
-use crate::replica::log::Log;
-use crate::replica::version::Version;
-use crate::replica::StateMachine;
+use super::Home;
+use crate::replica::model::current::Current;
+use crate::replica::model::log::Log;
+use crate::replica::model::work::{Recovered, Root, Standing};
+use crate::replica::public::{SnapshotReader, StateMachine, Version};
 use crate::{Error, Result};
 
 /// What a verified directory has.
@@ -27,16 +25,6 @@ pub struct Stored {
     pub version: Version,
     /// The segments with the entries after the snapshot.
     pub segments: Vec<Segment>,
-}
-
-/// What the protocol continues from.
-pub struct Recovered {
-    pub limits: Limits,
-    pub standing: Standing,
-    /// The snapshot, and the entries that are not known to be committed. `None` if the directory has no state.
-    pub state: Option<(Root, Log)>,
-    /// The bytes of the log after the snapshot.
-    pub logged: u64,
 }
 
 impl Contents {

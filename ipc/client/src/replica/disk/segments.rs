@@ -6,10 +6,11 @@
 use std::io;
 use std::sync::Arc;
 
-use super::batch::{Batch, StoredBatch};
+use super::batch::{self, StoredBatch};
 use super::files::File;
 use super::label::{self, Tag};
 use super::Home;
+use crate::replica::model::work::Batch;
 
 pub const PREFIX: &str = "log-";
 pub const MARK: &str = "synced";
@@ -112,7 +113,7 @@ impl LogWriter {
 
     /// Writes and syncs a batch. Returns the names of the segments that are no longer needed.
     pub fn append(&mut self, batch: &Batch) -> io::Result<Vec<String>> {
-        let mut bytes = batch.encode(self.home.salt, self.next_serial);
+        let mut bytes = batch::encode(batch, self.home.salt, self.next_serial);
         let size = bytes.len();
         let (file, file_size) = match self.tail.take() {
             Some(tail) => tail,
@@ -121,6 +122,7 @@ impl LogWriter {
         let last = self.segments.len() - 1;
         let offset = self.segments[last].size;
 
+        // A small batch that would grow the file brings zeros with it, so that the next ones do not (see `ZERO_STEPS`).
         let step = self.home.limits.segment / ZERO_STEPS;
         let is_small = (size as u64) < step / 8;
         if is_small && offset + size as u64 > file_size {

@@ -4,7 +4,7 @@
 //! length of those bytes and the CRC-32 of all that precedes the label. The application's bytes come first, so that the
 //! C library can map them. A file counts only once a batch of the log names it.
 
-use std::io::{self, Read};
+use std::io;
 use std::sync::Arc;
 
 use crc32fast::Hasher;
@@ -12,79 +12,16 @@ use crc32fast::Hasher;
 use super::files::{damage, File};
 use super::label::{self, Tag};
 use super::Home;
-use crate::replica::image;
-use crate::replica::log::Log;
-use crate::replica::version::Version;
-use crate::replica::wire::put_u64s;
+use crate::replica::fields::put_u64s;
+use crate::replica::model::image;
+use crate::replica::model::log::Log;
+use crate::replica::public::{SnapshotReader, Version};
 
 pub const PREFIX: &str = "snapshot-";
 const TAG: Tag = *b"evrs";
 const LABEL: u64 = label::OVERHEAD as u64 + 16;
 /// How many bytes are read at once for a checksum.
 const BLOCK: u64 = 1 << 20;
-
-/// The bytes of a snapshot in a replica's directory, as the state has written them. Each read is a system call, so use
-/// a [`BufReader`](std::io::BufReader) for small ones.
-pub struct SnapshotReader {
-    file: Arc<dyn File>,
-    size: u64,
-    /// The CRC-32 that those bytes had when the file was verified or written.
-    checksum: u32,
-    offset: u64,
-    /// The checksum of the bytes before `offset`, as the state has got them.
-    read: Hasher,
-}
-
-impl SnapshotReader {
-    fn new(file: Arc<dyn File>, size: u64, checksum: Hasher) -> SnapshotReader {
-        SnapshotReader { file, size, checksum: checksum.finalize(), offset: 0, read: Hasher::new() }
-    }
-
-    /// The length of the whole snapshot in bytes.
-    pub fn size(&self) -> u64 {
-        self.size
-    }
-
-    /// The file, which begins with the snapshot.
-    #[doc(hidden)]
-    pub fn file(&self) -> Option<&std::fs::File> {
-        self.file.as_std()
-    }
-
-    pub(crate) fn read_rest(&mut self) -> io::Result<Vec<u8>> {
-        let bytes = self.file.read_range(self.offset, self.size)?;
-        self.offset = self.size;
-        self.read.update(&bytes);
-        Ok(bytes)
-    }
-
-    /// Checks, after the state has loaded the snapshot, that the disk had not changed it since its verification. Bytes
-    /// that the state has skipped or mapped are read now.
-    pub(crate) fn confirm(&mut self) -> io::Result<()> {
-        let mut block = vec![0; BLOCK.min(self.size - self.offset) as usize];
-        while self.read(&mut block)? > 0 {}
-        if self.read.clone().finalize() != self.checksum {
-            return Err(damage("a snapshot has changed on the disk while the state was loading it".to_owned()));
-        }
-        Ok(())
-    }
-}
-
-impl Read for SnapshotReader {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let len = (self.size - self.offset).min(buffer.len() as u64);
-        self.file.read(self.offset, &mut buffer[..len as usize])?;
-        self.offset += len;
-        self.read.update(&buffer[..len as usize]);
-        Ok(len as usize)
-    }
-}
-
-impl std::fmt::Debug for SnapshotReader {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("SnapshotReader").field("size", &self.size).field("offset", &self.offset).finish()
-    }
-}
 
 pub fn name(number: u64) -> String {
     super::numbered(PREFIX, number)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::world::{Delivery, World};
 use super::{finish, seed_range, seeds};
-use crate::replica::wire::Frame;
+use crate::replica::model::wire::Frame;
 use crate::{Error, Loss, Member, Stamp, Wait};
 
 fn stamp(world: &World, node: u32) -> Stamp {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::trace;
 use super::world::{Call, World};
-use crate::replica::current::{Current, Outcome};
+use crate::replica::model::current::{Current, Outcome};
 use crate::{Error, Loss, Member, Stamp};
 
 /// An update that has succeeded.

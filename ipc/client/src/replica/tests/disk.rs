@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 
 use super::trace;
 use crate::replica::disk::{File, Files};
+use crate::replica::public::Source;
 
 /// A torn write is kept or lost in parts of this size. Real sectors are larger, but so are real batches.
 const SECTOR: usize = 64;
@@ -257,17 +258,23 @@ struct Handle {
     inode: usize,
 }
 
-impl File for Handle {
-    fn size(&self) -> io::Result<u64> {
-        Ok(self.disk.0.lock().inodes[self.inode].cached.len() as u64)
-    }
-
+impl Source for Handle {
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         trace::record("read", &[self.inode as u64, offset, buffer.len() as u64], &[]);
         let platter = self.disk.0.lock();
         let bytes = platter.inodes[self.inode].cached.get(offset as usize..offset as usize + buffer.len());
         buffer.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
+    }
+
+    fn as_std(&self) -> Option<&std::fs::File> {
+        None
+    }
+}
+
+impl File for Handle {
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.disk.0.lock().inodes[self.inode].cached.len() as u64)
     }
 
     /// A write that fails has written a part of its bytes.
@@ -300,9 +307,5 @@ impl File for Handle {
             platter.inodes[self.inode].sync();
         }
         Ok(())
-    }
-
-    fn as_std(&self) -> Option<&std::fs::File> {
-        None
     }
 }

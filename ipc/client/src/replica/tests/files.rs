@@ -6,9 +6,9 @@ use super::disk::Disk;
 use super::history::History;
 use super::hosts::{Directories, LIMITS};
 use super::world::World;
-use crate::replica::current::Current;
 use crate::replica::disk::{self, Files, Opened, Owner};
-use crate::replica::version::{Position, Version};
+use crate::replica::model::current::Current;
+use crate::replica::public::{Position, Version};
 use crate::Found;
 
 const OWNER: Owner<'_> = Owner { group: "test", node: 0 };

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::io;
 
 use super::trace;
-use crate::replica::version::Position;
+use crate::replica::public::Position;
 use crate::{ReplicaId, Stamp, StateMachine, Update};
 
 thread_local!(pub static TRANSFERS_FAIL: Cell<bool> = const { Cell::new(false) });

@@ -10,11 +10,11 @@ use std::time::Instant;
 use super::disk::{Disk, Omitted};
 use super::history::{History, TRANSFERS_FAIL};
 use super::world::{Call, Process, World};
-use crate::replica::current::Current;
-use crate::replica::disk::{self, Batch, Done, Job, JobRunner, Limits, LogWriter, Opened, Owner};
-use crate::replica::journal::Urgency;
-use crate::replica::protocol::Protocol;
-use crate::replica::wire::Frame;
+use crate::replica::disk::{self, JobRunner, LogWriter, Opened, Owner};
+use crate::replica::model::current::Current;
+use crate::replica::model::wire::Frame;
+use crate::replica::model::work::{Batch, Done, Job, Limits};
+use crate::replica::protocol::{Protocol, Urgency};
 use crate::{Error, Found, Member, Result, StateMachine};
 
 /// Small, so that every run has several segments and compactions.

@@ -21,13 +21,13 @@ use std::time::{Duration, Instant};
 
 use self::history::{Callback, SNAPSHOTS};
 use self::world::{Delivery, World};
-use super::log::Log;
-use super::nodes::NodeSet;
-use super::reception::Reception;
-use super::report::{Rank, Report, Reports};
-use super::version::{Epoch, Position, Version};
-use super::view::{Cluster, View};
-use super::wire::{Chunk, Need};
+use super::model::log::Log;
+use super::model::nodes::NodeSet;
+use super::model::report::{Rank, Report, Reports};
+use super::model::wire::{Chunk, Need};
+use super::protocol::{Cluster, Tally, View};
+use super::public::{Epoch, Position, Version};
+use super::transfer::Reception;
 use crate::{Error, Loss, Member, Result, Wait};
 
 fn seeds() -> u64 {
@@ -228,10 +228,11 @@ fn form(reports: &[(Member, Rank, Option<Rank>)]) -> Option<View> {
 #[test]
 fn a_node_counts_with_the_lowest_acknowledgement_of_its_replicas() {
     let members = [(1, 1), (2, 1), (2, 2)].map(|(node, pid)| Member { node, pid });
-    let mut view = form(&members.map(|member| (member, rank(4, 0), None))).expect("a majority");
+    let view = form(&members.map(|member| (member, rank(4, 0), None))).expect("a majority");
+    let mut tally = Tally::new(&view);
     let committed = [(0, 5), (1, 5), (2, 3)].map(|(at, index)| {
-        view.on_ack(members[at], index);
-        view.committed
+        tally.on_ack(members[at], index);
+        tally.committed()
     });
     assert_eq!(committed, [None, None, Some(3)]);
 }
@@ -267,7 +268,7 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
         let reports = Reports::from([(first, stale.clone()), (second, report(20, 200, 16, updates))]);
         let cluster = Cluster { members: vec![first, second], ring: 20, ..Cluster::default() };
         let view = View::form(&reports, &cluster).expect("a majority");
-        assert_eq!((view.donor, view.loss_of(&stale.version)), (second, None));
+        assert_eq!((view.donor(), view.loss_of(&stale.version)), (second, None));
     }
 }
 
@@ -276,12 +277,12 @@ fn a_request_during_a_transfer_whose_start_was_missed_is_repeated() {
     let now = Instant::now();
     let [donor, other] = [1, 2].map(|node| Member { node, pid: 1 });
     let view = form(&[(donor, rank(4, 7), None), (other, rank(4, 0), None)]).expect("a majority");
-    let mut reception = Reception::new(&view, Need::Snapshot, Log::new(Version::at(view.base.position)), now);
+    let mut reception = Reception::new(view.donor(), Need::Snapshot, Log::new(Version::at(view.base().position)), now);
     reception.mark_requested();
     reception.on_own_request(now);
     let asks = [2, 4].map(|offset| {
         reception.on_chunk(donor, Need::Snapshot, Chunk { total: 6, offset, data: &[0; 2] }, None, now);
-        reception.due_request(&view, now).is_some()
+        reception.due_request(now).is_some()
     });
     assert_eq!(asks, [false, true]);
 }

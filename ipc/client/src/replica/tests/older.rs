@@ -10,8 +10,8 @@ use std::time::Duration;
 use super::hosts::Directories;
 use super::world::{Delivery, World};
 use super::{finish, rank, report, seed_range, seeds};
-use crate::replica::report::Report;
-use crate::replica::wire::{self, Frame};
+use crate::replica::model::report::Report;
+use crate::replica::model::wire::{self, Frame};
 use crate::{Error, Member, Result, Wait};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

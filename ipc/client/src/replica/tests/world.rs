@@ -15,7 +15,7 @@ use super::hosts::{Directories, DiskWork, Hosts};
 use super::older::Release;
 use super::operator::{Nodelist, Nodelists};
 use super::trace;
-use crate::replica::current::{Current, Outcome};
+use crate::replica::model::current::{Current, Outcome};
 use crate::replica::protocol::Protocol;
 use crate::{Error, Loss, Member, OnLoss, ReplicaOptions, Result, Stamp, Version};
 

@@ -1,0 +1,25 @@
+//! The fields of messages and files: little-endian 64-bit numbers, and bytes that follow their length.
+//!
+//! A `take` function removes its field from the front of the slice, and returns `None` if the slice is too short.
+
+pub fn put_u64s(out: &mut Vec<u8>, fields: impl IntoIterator<Item = u64>) {
+    for field in fields {
+        out.extend(field.to_le_bytes());
+    }
+}
+
+pub fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
+    let (field, rest) = bytes.split_first_chunk()?;
+    *bytes = rest;
+    Some(u64::from_le_bytes(*field))
+}
+
+pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_u64s(out, [bytes.len() as u64]);
+    out.extend_from_slice(bytes);
+}
+
+pub fn take_bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let len = usize::try_from(take_u64(rest)?).ok()?;
+    rest.split_off(..len)
+}

@@ -1,0 +1,211 @@
+//! The messages between replicas: a version byte, a type byte, and little-endian 64-bit fields.
+//!
+//! Replicas of all releases ignore any bytes after the fields that they know, so extensions are appended.
+
+use super::nodes::{id_fields, set_fields, take_ids, take_sets};
+use super::report::{Rank, Report};
+use crate::replica::fields::{put_u64s, take_u64};
+use crate::replica::public::{Epoch, Position, Version};
+use crate::Member;
+
+const VERSION: u8 = 1;
+/// Bytes in front of an update.
+pub const UPDATE_HEADER: usize = 10;
+/// Stands for `Report::witnessed == None`. No log reaches this rank.
+const NOT_WITNESSED: Rank =
+    Rank { epoch: Epoch { ring: u64::MAX, count: u64::MAX }, position: Position { index: u64::MAX, digest: 0 } };
+
+/// What a replica needs to get the base of a view. It is sent as three fields: 0, 0 and 0, or 1 and the position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    Snapshot,
+    /// The entries from this position to the base.
+    Entries(Position),
+}
+
+/// A part of an `image`, or of the entries that a replica has missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Chunk<'a> {
+    pub total: u64,
+    pub offset: u64,
+    pub data: &'a [u8],
+}
+
+/// One message between replicas, which travels as one cpg message. It is unrelated to the frames of Totem.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Frame<'a> {
+    /// Type 1: the number of nodes, the rank, the witnessed rank, and the other fields of `Report` in their order.
+    ///
+    /// A rank is the ring number and count of its epoch, its index and its digest. A list of nodes is their number and
+    /// their ids. The log's sets are their number, and the size and the named nodes of each. The waiver is 1 or 0, and
+    /// a list of nodes.
+    ///
+    /// A type 1 that ends early is reserved: it marks a replica of release 0.6.0 or earlier (see `older_report`).
+    Report(Box<Report>),
+    /// Type 2: the id and the update. Type 3, a barrier: the id.
+    Entry { id: u64, update: Option<&'a [u8]> },
+    /// Type 4: the sender holds the view's log up to this index.
+    Ack(u64),
+    /// Type 5: the sender needs a snapshot from the view's donor.
+    Request,
+    /// Type 6: a part of the snapshot of the view's donor.
+    Chunk(Chunk<'a>),
+    /// Type 7: why the donor, the member that is to send its state, has no snapshot.
+    Failure(&'a [u8]),
+    /// Type 8: starts a view.
+    Restart,
+    /// Type 8 with the field 1: forms the view from the reports so far.
+    Close,
+    /// Type 9: the node and pid of the member that is to answer, and the need. This type and the next two serve every
+    /// transfer but a snapshot of the view's donor.
+    Ask { donor: Member, need: Need },
+    /// Type 10: the need, and a chunk as in type 6.
+    Answer { need: Need, chunk: Chunk<'a> },
+    /// Type 11: the need, and why the sender cannot meet it.
+    Refusal { need: Need, reason: &'a [u8] },
+    /// Type 12: the sender is writing a snapshot, and makes progress.
+    Preparing,
+    /// Type 13: the sender has entered the view, and will not forget its epoch.
+    Promise,
+}
+
+impl Need {
+    fn fields(self) -> [u64; 3] {
+        match self {
+            Need::Snapshot => [0; 3],
+            Need::Entries(from) => [1, from.index, from.digest],
+        }
+    }
+
+    fn take(bytes: &mut &[u8]) -> Option<Need> {
+        match (take_u64(bytes)?, Position::take(bytes)?) {
+            (0, _) => Some(Need::Snapshot),
+            (1, from) => Some(Need::Entries(from)),
+            _ => None,
+        }
+    }
+}
+
+impl<'a> Frame<'a> {
+    pub fn encode(&self, out: &mut Vec<u8>) {
+        let mut put = |kind: u8, fields: &[u64], rest: &[u8]| {
+            out.extend([VERSION, kind]);
+            put_u64s(out, fields.iter().copied());
+            out.extend_from_slice(rest);
+        };
+        match *self {
+            Frame::Report(ref report) => put(1, &report_fields(report), &[]),
+            Frame::Entry { id, update: Some(update) } => put(2, &[id], update),
+            Frame::Entry { id, update: None } => put(3, &[id], &[]),
+            Frame::Ack(index) => put(4, &[index], &[]),
+            Frame::Request => put(5, &[], &[]),
+            Frame::Chunk(Chunk { total, offset, data }) => put(6, &[total, offset], data),
+            Frame::Failure(text) => put(7, &[], text),
+            Frame::Restart => put(8, &[], &[]),
+            Frame::Close => put(8, &[1], &[]),
+            Frame::Ask { donor, need } => {
+                let [kind, index, digest] = need.fields();
+                put(9, &[donor.node.into(), donor.pid.into(), kind, index, digest], &[]);
+            }
+            Frame::Answer { need, chunk } => {
+                let [kind, index, digest] = need.fields();
+                put(10, &[kind, index, digest, chunk.total, chunk.offset], chunk.data);
+            }
+            Frame::Refusal { need, reason } => put(11, &need.fields(), reason),
+            Frame::Preparing => put(12, &[], &[]),
+            Frame::Promise => put(13, &[], &[]),
+        }
+    }
+
+    /// `None` if the version or the type is unknown, or a required field is missing.
+    pub fn decode(bytes: &'a [u8]) -> Option<Frame<'a>> {
+        let ([VERSION, kind], mut rest) = bytes.split_first_chunk()? else { return None };
+        let mut field = || take_u64(&mut rest);
+        Some(match kind {
+            1 => Frame::Report(Box::new(take_report(&mut rest)?)),
+            2 => Frame::Entry { id: field()?, update: Some(rest) },
+            3 => Frame::Entry { id: field()?, update: None },
+            4 => Frame::Ack(field()?),
+            5 => Frame::Request,
+            6 => Frame::Chunk(take_chunk(rest)?),
+            7 => Frame::Failure(rest),
+            8 if field() == Some(1) => Frame::Close,
+            8 => Frame::Restart,
+            9 => {
+                let donor = Member { node: field()?.try_into().ok()?, pid: field()?.try_into().ok()? };
+                Frame::Ask { donor, need: Need::take(&mut rest)? }
+            }
+            10 => Frame::Answer { need: Need::take(&mut rest)?, chunk: take_chunk(rest)? },
+            11 => Frame::Refusal { need: Need::take(&mut rest)?, reason: rest },
+            12 => Frame::Preparing,
+            13 => Frame::Promise,
+            _ => return None,
+        })
+    }
+}
+
+fn take_chunk(mut bytes: &[u8]) -> Option<Chunk<'_>> {
+    Some(Chunk { total: take_u64(&mut bytes)?, offset: take_u64(&mut bytes)?, data: bytes })
+}
+
+fn report_fields(report: &Report) -> Vec<u64> {
+    let mut fields = vec![report.nodes];
+    for rank in [report.rank, report.witnessed.unwrap_or(NOT_WITNESSED)] {
+        fields.extend([rank.epoch.ring, rank.epoch.count, rank.position.index, rank.position.digest]);
+    }
+    fields.extend([report.incarnation, report.started, report.waits_for_all.into()]);
+    fields.extend([report.last_epoch.ring, report.last_epoch.count, report.last_history]);
+    fields.extend(report.version.fields());
+    fields.extend(id_fields(&report.listed));
+    fields.extend(set_fields(&report.log_sets));
+    fields.extend([u64::from(report.has_directory), report.waived.is_some().into()]);
+    fields.extend(id_fields(&report.waived.clone().unwrap_or_default()));
+    fields
+}
+
+fn take_report(bytes: &mut &[u8]) -> Option<Report> {
+    Some(Report {
+        nodes: take_u64(bytes)?,
+        rank: take_rank(bytes)?,
+        witnessed: match take_rank(bytes)? {
+            NOT_WITNESSED => None,
+            rank => Some(rank),
+        },
+        incarnation: take_u64(bytes)?,
+        started: take_u64(bytes)?,
+        waits_for_all: take_u64(bytes)? != 0,
+        last_epoch: Epoch::take(bytes)?,
+        last_history: take_u64(bytes)?,
+        version: Version::take(bytes)?,
+        listed: take_ids(bytes)?,
+        log_sets: take_sets(bytes)?,
+        has_directory: take_u64(bytes)? != 0,
+        waived: {
+            let has_waiver = take_u64(bytes)? != 0;
+            let nodes = take_ids(bytes)?;
+            if has_waiver {
+                Some(nodes)
+            } else {
+                None
+            }
+        },
+    })
+}
+
+/// Recognizes the report of a replica of release 0.6.0 or earlier in bytes that are no `Frame`, and returns the highest
+/// epoch in it. Such a report is a prefix of the current one, and reaches at least to the end of the rank.
+pub fn older_report(bytes: &[u8]) -> Option<Epoch> {
+    /// The bytes from the end of the rank to `Report::last_epoch`.
+    const BEFORE_LAST_EPOCH: usize = 7 * 8;
+
+    let mut rest = bytes.strip_prefix(&[VERSION, 1])?;
+    let _nodes = take_u64(&mut rest)?;
+    let rank = take_rank(&mut rest)?;
+    let mut later_fields = rest.get(BEFORE_LAST_EPOCH..).unwrap_or_default();
+    let last_epoch = Epoch::take(&mut later_fields).unwrap_or_default();
+    Some(rank.epoch.max(last_epoch))
+}
+
+fn take_rank(bytes: &mut &[u8]) -> Option<Rank> {
+    Some(Rank { epoch: Epoch::take(bytes)?, position: Position::take(bytes)? })
+}

@@ -1,0 +1,395 @@
+//! A replica's part in a view that has formed.
+//!
+//! The replica first *adopts* the view's log, for which it may need a transfer. From then on it logs each entry that
+//! the group delivers, acknowledges what it holds, and applies what a majority holds. It also helps other members to
+//! get the log. The methods are in three groups: the path of an entry, the adoption of the log, and transfers.
+
+use std::time::{Duration, Instant};
+
+use super::donors::Holders;
+use super::ledger::Ledger;
+use super::queue::{Call, Queue};
+use super::tally::Tally;
+use super::view::View;
+use super::Offer;
+use crate::replica::model::current::{Current, Outcome};
+use crate::replica::model::image;
+use crate::replica::model::log::{Entry, Log};
+use crate::replica::model::wire::{Chunk, Frame, Need};
+use crate::replica::model::work::Done;
+use crate::replica::public::{StateMachine, Version, Wait};
+use crate::replica::transfer::{Donation, Reception, Refusal, Role};
+use crate::{Error, Member, Result};
+
+/// The maximum bytes of entries that a replica buffers while it waits for a snapshot, or while it writes one.
+pub const BUFFERED_MAX: usize = 256 << 20;
+
+pub struct Active {
+    me: Member,
+    view: View,
+    tally: Tally,
+    holding: Holding,
+    donation: Donation,
+    must_promise: bool,
+    /// The last index that this replica has acknowledged. One acknowledgement is in flight at a time, so each covers
+    /// more entries as the load rises.
+    sent_ack: Option<u64>,
+}
+
+/// How much of the view's log a replica has. Its ledger stays as it was until the replica adopts that log.
+enum Holding {
+    Nothing(Box<Reception>),
+    /// The ledger has the base, and this log has the view's entries. The view is not established yet, or the ledger has
+    /// no root.
+    Base(Log),
+    /// The ledger has the view's log.
+    Log,
+}
+
+impl Active {
+    pub fn new(me: Member, view: View, ledger: &Ledger, now: Instant) -> Active {
+        let base = view.base().position;
+        let mut entries = Log::new(Version::at(base));
+        entries.push(view.first_entry());
+        let holding = if ledger.log().contains(base) {
+            Holding::Base(entries)
+        } else {
+            Holding::Nothing(Box::new(Reception::new(view.donor(), need_of(ledger, &view), entries, now)))
+        };
+        let role = if view.donor() == me { Role::Donor } else { Role::Substitute };
+        let must_promise = view.needs_promises();
+        let tally = Tally::new(&view);
+        Active { me, view, tally, holding, donation: Donation::new(role, now), must_promise, sent_ack: None }
+    }
+
+    /// Handles a frame that belongs to the view. After an error, the replica must stop.
+    pub fn on_frame(&mut self, sender: Member, frame: Frame<'_>, ledger: &mut Ledger, now: Instant) -> Result<()> {
+        let Some(&author) = self.view.participants().get(&sender) else { return Ok(()) };
+        self.tally.on_promise(sender);
+        match frame {
+            Frame::Entry { id, update } => self.on_entry(Entry::new(id, author, update), ledger)?,
+            Frame::Ack(index) => self.on_ack(sender, index, ledger)?,
+            Frame::Request => self.on_request(sender, self.view.donor(), Need::Snapshot, now),
+            Frame::Ask { donor, need } => self.on_request(sender, donor, need, now),
+            Frame::Chunk(chunk) => self.on_chunk(sender, Need::Snapshot, chunk, ledger, now),
+            Frame::Answer { need, chunk } => self.on_chunk(sender, need, chunk, ledger, now),
+            Frame::Failure(reason) => self.on_refusal(Refusal { sender, need: Need::Snapshot, reason }, ledger, now),
+            Frame::Refusal { need, reason } => self.on_refusal(Refusal { sender, need, reason }, ledger, now),
+            Frame::Preparing => {
+                if let Holding::Nothing(reception) = &mut self.holding {
+                    reception.on_progress(sender, now);
+                }
+            }
+            Frame::Promise | Frame::Report(_) | Frame::Restart | Frame::Close => {}
+        }
+        Ok(())
+    }
+
+    /// Logs an entry. Until the replica has adopted the view's log, it keeps the entry aside.
+    fn on_entry(&mut self, entry: Entry, ledger: &mut Ledger) -> Result<()> {
+        let entries = match &mut self.holding {
+            Holding::Nothing(reception) => reception.entries_mut(),
+            Holding::Base(entries) => entries,
+            Holding::Log => {
+                ledger.push(entry);
+                return Ok(());
+            }
+        };
+        if entries.bytes() > BUFFERED_MAX {
+            return Err(Error::Stopped("too many updates wait for its snapshot"));
+        }
+        entries.push(entry);
+        Ok(())
+    }
+
+    /// Acknowledges all that the ledger allows, unless the previous acknowledgement is still in flight.
+    pub fn send_ack(&mut self, ledger: &Ledger, offer: &mut Offer<'_>) -> Result<()> {
+        let Some(index) = ledger.acknowledgeable(&self.view) else { return Ok(()) };
+        let is_in_flight = self.sent_ack != self.tally.ack_of(self.me);
+        if is_in_flight || self.sent_ack >= Some(index) {
+            return Ok(());
+        }
+        let is_sent = offer(Frame::Ack(index))?;
+        if is_sent {
+            self.sent_ack = Some(index);
+        }
+        Ok(())
+    }
+
+    fn on_ack(&mut self, sender: Member, index: u64, ledger: &mut Ledger) -> Result<()> {
+        if index > self.end(ledger) {
+            return Err(Error::Stopped("it has missed an update"));
+        }
+        self.tally.on_ack(sender, index);
+        self.count_own_log(ledger);
+        if self.held_by_all().is_some() {
+            self.donation.cancel(ledger.jobs());
+        }
+        Ok(())
+    }
+
+    /// Counts what this replica holds towards a commit, and brings its rank up to date.
+    fn count_own_log(&mut self, ledger: &mut Ledger) {
+        if !self.holds_log() {
+            return;
+        }
+        if let Some(index) = ledger.held(&self.view, &self.tally) {
+            self.tally.on_held(self.me, index);
+        }
+        // The commit may have ended a change of the view's sets, so the rank comes second.
+        ledger.raise_rank(&self.view, &self.tally);
+    }
+
+    /// Handles the result of a batch or job, after the ledger has seen it.
+    pub fn on_done(&mut self, done: Done, ledger: &mut Ledger, now: Instant) {
+        match done {
+            Done::Synced { .. } => self.count_own_log(ledger),
+            Done::Extended { .. } => self.donation.on_growth(now),
+            Done::Read { file, bytes } => self.donation.on_read(file, bytes),
+            Done::Recalled { from, until, entries } if until == self.view.base().position => {
+                self.donation.on_recalled(from, entries);
+            }
+            Done::Unpacked { file, image } => {
+                if let (Holding::Nothing(reception), Some(jobs)) = (&mut self.holding, ledger.jobs()) {
+                    reception.on_unpacked(file, image, jobs, now);
+                }
+            }
+            Done::Recalled { .. } | Done::Sealed { .. } | Done::Removed => {}
+        }
+    }
+
+    /// Applies the committed entries to the state, and calls `finish` for those that this replica has submitted.
+    pub fn apply_committed<S: StateMachine, T>(
+        &self,
+        ledger: &mut Ledger,
+        queue: &mut Queue<T>,
+        current: &mut Current<S>,
+        mut finish: impl FnMut(Call<T>, Outcome<S::Output>),
+    ) {
+        let committed = self.tally.committed().unwrap_or(0);
+        while let Some(entry) = ledger.pop_until(committed) {
+            let Some(outcome) = current.apply(&entry, ledger.log().start()) else { continue };
+            if let Some(call) = queue.take(entry.id) {
+                finish(call, outcome);
+            }
+        }
+        current.version.clone_from(ledger.log().start());
+    }
+
+    /// The reason why pending calls have no result yet. `None` if this replica's own message has not come back.
+    pub fn obstacle(&self, ledger: &Ledger) -> Option<Wait> {
+        if let Some(wait) = self.reception().and_then(Reception::obstacle) {
+            return Some(wait);
+        }
+        let end = self.end(ledger);
+        if self.holds_log() && self.tally.committed() >= Some(end) {
+            return None;
+        }
+        let is_unsynced = self.holds_log() && ledger.acknowledgeable(&self.view) < Some(end);
+        let lacks_root = self.has_base() && !ledger.has_root();
+        if is_unsynced || !ledger.has_promised() || lacks_root {
+            return Some(Wait::Directory);
+        }
+        let members = self.tally.awaited(end);
+        if members.is_empty() || members.contains(&self.me) {
+            return None;
+        }
+        Some(Wait::Replicas(members))
+    }
+
+    /// The index of the view's last entry.
+    fn end(&self, ledger: &Ledger) -> u64 {
+        match &self.holding {
+            Holding::Nothing(reception) => reception.entries().end().index,
+            Holding::Base(entries) => entries.end().index,
+            Holding::Log => ledger.log().end().index,
+        }
+    }
+
+    pub fn view(&self) -> &View {
+        &self.view
+    }
+
+    /// Whether the replica has the view's log, and a majority has its first entry.
+    pub fn is_ready(&self) -> bool {
+        self.holds_log() && self.tally.committed().is_some()
+    }
+
+    /// The highest index that all participants have acknowledged.
+    pub fn held_by_all(&self) -> Option<u64> {
+        let acks = self.view.participants().keys().map(|member| self.tally.ack_of(*member));
+        acks.min().flatten()
+    }
+}
+
+/// The adoption of the view's log.
+impl Active {
+    /// Sends this replica's promise. Returns whether it may send anything else in the view.
+    pub fn send_promise(&mut self, ledger: &Ledger, offer: &mut Offer<'_>) -> Result<bool> {
+        if self.must_promise && ledger.has_promised() {
+            let is_sent = offer(Frame::Promise)?;
+            self.must_promise = !is_sent;
+        }
+        Ok(!self.must_promise)
+    }
+
+    /// **Rule 3: use an epoch only when a majority has promised it.** Whether the ledger may take the view's log, and
+    /// with it the view's epoch.
+    fn may_use_epoch(&self) -> bool {
+        let is_established = self.tally.is_established();
+        assert!(is_established || !self.holds_log(), "the log changes only in an established view");
+        is_established
+    }
+
+    /// Adopts the view's log if that is allowed, and needs no snapshot to be loaded.
+    pub fn try_adopt<T>(&mut self, ledger: &mut Ledger, queue: &mut Queue<T>, now: Instant) {
+        if !self.may_use_epoch() {
+            return;
+        }
+        match &mut self.holding {
+            Holding::Base(entries) if ledger.has_root() => ledger.continue_from_base(&self.view, &self.tally, entries),
+            Holding::Nothing(reception) => {
+                let Some(log) = reception.take_missed(ledger.log().start(), now) else { return };
+                ledger.replace_log(&self.view, &self.tally, log, None);
+            }
+            Holding::Base(_) | Holding::Log => return,
+        }
+        queue.resend_missing(ledger.log());
+        self.holding = Holding::Log;
+        self.count_own_log(ledger);
+    }
+
+    /// Loads a snapshot that has arrived, and adopts the view's log with it. Returns whether it has done so.
+    pub fn try_restore(&mut self, ledger: &mut Ledger, current: &mut Current<impl StateMachine>, now: Instant) -> bool {
+        if !self.may_use_epoch() {
+            return false;
+        }
+        let Holding::Nothing(reception) = &mut self.holding else { return false };
+        let Some((log, root)) = reception.restore(current, ledger.jobs(), now) else { return false };
+        current.on_restore(log.start());
+        ledger.replace_log(&self.view, &self.tally, log, root);
+        self.holding = Holding::Log;
+        self.count_own_log(ledger);
+        true
+    }
+
+    pub fn holds_log(&self) -> bool {
+        matches!(self.holding, Holding::Log)
+    }
+
+    /// Whether the state is that of the view's log, or of its base.
+    pub fn has_base(&self) -> bool {
+        self.reception().is_none()
+    }
+
+    pub fn reception(&self) -> Option<&Reception> {
+        let Holding::Nothing(reception) = &self.holding else { return None };
+        Some(reception)
+    }
+}
+
+/// Transfers in both directions.
+impl Active {
+    pub fn donation(&self) -> &Donation {
+        &self.donation
+    }
+
+    pub fn donation_mut(&mut self) -> &mut Donation {
+        &mut self.donation
+    }
+
+    fn on_request(&mut self, sender: Member, donor: Member, need: Need, now: Instant) {
+        if donor == self.me {
+            self.donation.request(need);
+        }
+        if sender != self.me {
+            return;
+        }
+        if let Holding::Nothing(reception) = &mut self.holding {
+            reception.on_own_request(now);
+        }
+    }
+
+    fn on_chunk(&mut self, sender: Member, need: Need, chunk: Chunk<'_>, ledger: &mut Ledger, now: Instant) {
+        if sender == self.me {
+            self.donation.on_own_chunk(ledger.jobs());
+        } else if let Holding::Nothing(reception) = &mut self.holding {
+            reception.on_chunk(sender, need, chunk, ledger.jobs(), now);
+        }
+    }
+
+    fn on_refusal(&mut self, refusal: Refusal<'_>, ledger: &mut Ledger, now: Instant) {
+        if let Holding::Nothing(reception) = &mut self.holding {
+            let holders = Holders { view: &self.view, tally: &self.tally };
+            reception.on_refusal(refusal, &holders, ledger.jobs(), now);
+        }
+    }
+
+    /// Whether a member waits for a snapshot of this replica's state.
+    pub fn must_donate_snapshot(&self) -> bool {
+        self.holds_log() && self.donation.next_need() == Some(Need::Snapshot)
+    }
+
+    /// Takes a snapshot in memory, and begins to send it.
+    pub fn donate(&mut self, state: &impl StateMachine, log: &Log) {
+        let mut image = state.save();
+        if let Ok(image) = &mut image {
+            image.extend(self.image_suffix(image.len() as u64, log));
+        }
+        self.donation.on_image(image);
+    }
+
+    pub fn image_suffix(&self, snapshot_size: u64, log: &Log) -> Vec<u8> {
+        image::suffix(snapshot_size, log, self.view.base().position.index)
+    }
+
+    /// Notes that this replica is waiting for its own disk, so that it cannot tell whether its donor makes progress.
+    pub fn excuse_donor(&mut self, now: Instant) {
+        if let Holding::Nothing(reception) = &mut self.holding {
+            reception.restart_timeout(now);
+        }
+    }
+
+    /// Asks for what this replica needs to get the base. Returns how long its donor has been silent.
+    pub fn send_request(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<Duration> {
+        let Holding::Nothing(reception) = &mut self.holding else { return Ok(Duration::ZERO) };
+        reception.replace_silent_donor(&Holders { view: &self.view, tally: &self.tally }, now);
+        if let Some(request) = reception.due_request(now) {
+            let is_sent = offer(request)?;
+            if is_sent {
+                reception.mark_requested();
+            }
+        }
+        Ok(reception.silence(now))
+    }
+
+    pub fn send_donation(&mut self, ledger: &mut Ledger, offer: &mut Offer<'_>) -> Result<()> {
+        // Missed entries are read from the disk, so the base must be synced first.
+        if let Some(Need::Entries(from)) = self.donation.next_need() {
+            if ledger.acknowledgeable(&self.view).is_some() {
+                self.donation.recall(from, self.view.base().position, ledger.jobs());
+            }
+        }
+        if let Some(jobs) = ledger.jobs() {
+            self.donation.read_ahead(jobs);
+        }
+        while let Some(frame) = self.donation.next_frame() {
+            let is_sent = offer(frame)?;
+            if !is_sent {
+                break;
+            }
+            self.donation.mark_sent();
+        }
+        Ok(())
+    }
+}
+
+/// What a replica without the base asks for first. Its applied entries are committed, so the base usually continues
+/// them.
+fn need_of(ledger: &Ledger, view: &View) -> Need {
+    let applied = ledger.log().start().position;
+    if ledger.has_log_on_disk() && applied.index < view.base().position.index {
+        return Need::Entries(applied);
+    }
+    Need::Snapshot
+}

@@ -1,0 +1,28 @@
+//! What a replica's daemon has told it about the group, the ring and the configuration.
+
+use std::collections::BTreeSet;
+
+use crate::replica::model::report::Reports;
+use crate::Member;
+
+/// The group and the cluster, as this replica sees them.
+#[derive(Clone, Debug, Default)]
+pub struct Cluster {
+    /// The group, sorted.
+    pub members: Vec<Member>,
+    /// The ring sequence number.
+    pub ring: u64,
+    /// How many nodes the cluster has; 0 until the first ring event.
+    pub nodes: u64,
+    /// The ids of the configured nodes; empty if they are unknown.
+    pub listed: BTreeSet<u32>,
+    /// Whether the ring has ended, so that a message may follow a gap. Only a replica with a directory is told.
+    pub is_transitional: bool,
+}
+
+impl Cluster {
+    /// The members that have not reported.
+    pub fn silent(&self, reports: &Reports) -> Vec<Member> {
+        self.members.iter().copied().filter(|member| !reports.contains_key(member)).collect()
+    }
+}

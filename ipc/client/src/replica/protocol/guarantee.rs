@@ -1,0 +1,151 @@
+//! Decides from the members' reports whether a view may form, and whether it is *guaranteed*: whether its base is
+//! certain to contain every committed entry. A view that is not guaranteed reports a loss and starts a new history (see
+//! `version`).
+//!
+//! A view always needs a majority of the configured nodes. Its guarantee is judged by the nodes under which its base
+//! was committed (see `model::nodes`).
+
+use std::collections::BTreeSet;
+
+use super::cluster::Cluster;
+use crate::replica::model::nodes::{NodeSet, NodeSets, SETS_MAX};
+use crate::replica::model::report::{Report, Reports};
+use crate::replica::public::Wait;
+use crate::Member;
+
+/// The terms on which a view forms.
+#[derive(Debug)]
+pub struct Terms {
+    pub is_guaranteed: bool,
+    /// The number of nodes that have no replica in the view, and may have a newer log than its base.
+    pub absent: u64,
+    /// The sets of a log that ends at the base.
+    pub base_sets: NodeSets,
+    /// The sets that must each commit the view's first entry. The last one is the configured set.
+    pub sets: NodeSets,
+}
+
+/// The nodes that have reported. A node with a silent member is not among them, because that member may represent the
+/// node in the next view.
+struct Attendance {
+    present: BTreeSet<u32>,
+    /// The present nodes with a member that `vouches`.
+    vouching: BTreeSet<u32>,
+}
+
+/// The terms of a view that continues the log of the report `best`, or what the view must wait for.
+pub fn decide(reports: &Reports, best: &Report, cluster: &Cluster) -> Result<Terms, Wait> {
+    let silent = cluster.silent(reports);
+    let attendance = Attendance::of(reports, best, &silent);
+    let configured = configured_set(reports, best, cluster);
+    let present = attendance.present.len() as u64;
+    let nodes = configured.size();
+    let base_sets = best.log_sets.clone();
+    let earlier = if base_sets.is_empty() { vec![configured.clone()] } else { earlier_sets(reports, best) };
+    let joint = NodeSets::from_iter(earlier.iter().filter(|set| **set != configured).chain([&configured]).cloned());
+    // An initial or saved state has no sets. Nothing is known about what was committed after it.
+    let is_guaranteed =
+        !base_sets.is_empty() && joint.len() <= SETS_MAX && earlier.iter().all(|set| attendance.guarantees(set));
+    let is_majority = configured.is_majority(present);
+    // The view may form without the silent members only if it is guaranteed, because one of them could otherwise hold
+    // the only copy of a committed entry.
+    let can_close = is_majority && is_guaranteed;
+    if !silent.is_empty() && !can_close {
+        return Err(Wait::Replicas(silent));
+    }
+    if !is_majority {
+        return Err(Wait::MoreReplicas { present, nodes });
+    }
+    if best.version.is_initial_state() {
+        let offers = reports.iter().filter(|(_, report)| report.offers_initial_state());
+        let rivals = Vec::from_iter(offers.map(|(member, _)| *member));
+        if rivals.len() > 1 {
+            return Err(Wait::InitialStates(rivals));
+        }
+    }
+    if !is_guaranteed && present < nodes {
+        let waits_for_all = reports.values().any(|report| report.waits_for_all);
+        let can_recover = |set| attendance.guarantees(set) || attendance.can_recover(set, &configured);
+        let absent = BTreeSet::from_iter(cluster.listed.difference(&attendance.present).copied());
+        let should_wait = waits_for_all || earlier.iter().all(can_recover);
+        if should_wait && !is_waived(reports, &absent) {
+            return Err(Wait::AbsentNodes(Vec::from_iter(absent)));
+        }
+    }
+    let absent = joint.iter().map(|set| set.absent(&attendance.present)).fold(0, u64::max);
+    let sets = if is_guaranteed { joint } else { NodeSets::from([configured]) };
+    Ok(Terms { is_guaranteed, absent, base_sets, sets })
+}
+
+impl Attendance {
+    fn of(reports: &Reports, best: &Report, silent: &[Member]) -> Attendance {
+        let mut attendance = Attendance { present: BTreeSet::new(), vouching: BTreeSet::new() };
+        for (member, report) in reports {
+            if silent.iter().any(|other| other.node == member.node) {
+                continue;
+            }
+            attendance.present.insert(member.node);
+            if vouches(report, best) {
+                attendance.vouching.insert(member.node);
+            }
+        }
+        attendance
+    }
+
+    /// Whether the base has every entry that `set` has committed, and no other view of `set` can form meanwhile.
+    ///
+    /// Any half of the nodes overlaps every majority. So if half of them vouch, each committed entry was acknowledged
+    /// by one of those. But two halves do not overlap, and each could be reconfigured to go on alone. A majority must
+    /// therefore be present as well.
+    fn guarantees(&self, set: &NodeSet) -> bool {
+        set.is_half(set.count(&self.vouching)) && set.is_majority(set.count(&self.present))
+    }
+
+    /// Whether it is worth waiting for the absent nodes of `set`: those that are still configured would restore the
+    /// guarantee. The wait also ends once half of the set has lost its state, because the rest is then no majority.
+    fn can_recover(&self, set: &NodeSet, configured: &NodeSet) -> bool {
+        let present = set.count(&self.present);
+        let vouching = set.count(&self.vouching);
+        let awaited = set.awaited(&self.present, configured);
+        set.is_half(vouching + awaited) && set.is_majority(present + awaited) && !set.is_half(present - vouching)
+    }
+}
+
+/// Whether the log of `best` is certain to have every committed entry that the node of `other` has acknowledged.
+fn vouches(other: &Report, best: &Report) -> bool {
+    if other.rank.is_live() {
+        return true;
+    }
+    let Some(witnessed) = other.witnessed else { return false };
+    witnessed.key() <= best.rank.key() && other.last_history <= best.version.history()
+}
+
+/// Whether an application has stopped waiting for these nodes.
+fn is_waived(reports: &Reports, absent: &BTreeSet<u32>) -> bool {
+    let mut waivers = reports.values().filter_map(|report| report.waived.as_ref());
+    waivers.any(|waived| absent.is_subset(waived))
+}
+
+/// The set that the view is to have. While a reload has reached only some members, it has the nodes of all their
+/// configurations.
+fn configured_set(reports: &Reports, best: &Report, cluster: &Cluster) -> NodeSet {
+    let size = reports.values().map(|report| report.nodes).fold(0, u64::max);
+    let members = BTreeSet::from_iter(cluster.members.iter().map(|member| member.node));
+    let listed = reports.values().flat_map(|report| &report.listed);
+    let named = BTreeSet::from_iter(listed.chain(&members).copied());
+    let mut set = NodeSet::new(size.max(named.len() as u64), named);
+    // Without a nodelist, the set keeps the names of the absent nodes, so that those count when they return.
+    if let Some(last) = best.log_sets.last() {
+        set.fill(last.named());
+    }
+    set
+}
+
+/// The sets that may have committed entries which the log of `best` lacks: its own, and those of later histories. A
+/// later history is ignored if no member has an update of it, but the absent nodes of its sets may have some.
+fn earlier_sets(reports: &Reports, best: &Report) -> Vec<NodeSet> {
+    let history = best.version.history();
+    let later = reports.values().filter(|report| report.version.history() > history);
+    let sets = later.chain([best]).flat_map(|report| report.log_sets.iter());
+    Vec::from_iter(BTreeSet::from_iter(sets).into_iter().cloned())
+}

@@ -1,0 +1,599 @@
+//! The replication protocol. It does no I/O and reads no clock.
+//!
+//! The algorithm is viewstamped replication, with the group's total order in place of a leader. Every change of the
+//! group or the ring starts a new *view*. Each member first sends a *report* with the *rank* of its log, which states
+//! how recent that log is. The member with the highest rank is the *donor*, and the position in its report is the
+//! view's *base*. All members continue from the base (see `view`), and those that lack it get it from the donor (see
+//! `transfer`). Members acknowledge the entries that they hold, and apply those that a majority has acknowledged.
+//! Two properties of the group make that safe:
+//!
+//! - A member's messages keep their order, so any message that it sent in an earlier view arrives before its report for
+//!   the current view. Such a message is ignored, because a member takes part in a view only from its report on.
+//!   Messages therefore need no view number.
+//! - When a ring breaks, members may miss different messages just before the configuration change. But a message that
+//!   is sent after such a gap is delivered only in the next view, and that includes an acknowledgement. The entries
+//!   that some member has acknowledged within a view thus have no gap on any member, so a rank covers only those.
+//!
+//! A replica with a directory follows further rules, which `docs/internals/REPLICATION.md` explains.
+//!
+//! `Protocol` routes events between these parts. Its caller passes in the time and the application's state, and takes
+//! out the messages and the work for the disk.
+//!
+//! | part | decides |
+//! |---|---|
+//! | `Queue` | which of this replica's calls is sent next, and which have failed |
+//! | `Active` | what the replica logs, acknowledges and applies in a view; its `Tally` decides what is committed |
+//! | `Ledger` | how the log ranks, what is written to the directory, and what counts as held |
+//! | `ViewChange` | when a view ends, and which one comes next |
+//! | `Reporter` | what the replica reports about itself |
+//! | `Saving` | where a snapshot goes while the state writes it |
+//! | `Lease` | when a hung candidate of an election departs |
+
+mod active;
+mod change;
+mod cluster;
+mod compaction;
+mod donors;
+mod forming;
+mod guarantee;
+mod journal;
+mod lease;
+mod ledger;
+mod older;
+mod queue;
+mod reporter;
+mod saving;
+mod tally;
+mod view;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::time::{Duration, Instant};
+
+use self::active::{Active, BUFFERED_MAX};
+use self::change::{Transition, ViewChange};
+pub use self::cluster::Cluster;
+pub use self::journal::Urgency;
+use self::lease::Lease;
+pub use self::lease::LeaseRequest;
+use self::ledger::Ledger;
+pub use self::queue::Call;
+use self::queue::Queue;
+use self::reporter::Reporter;
+use self::saving::Saving;
+#[cfg(test)]
+pub use self::tally::Tally;
+pub use self::view::View;
+use crate::replica::model::current::{Current, Outcome};
+use crate::replica::model::wire::{self, Frame};
+use crate::replica::model::work::{Batch, Done, Job, Recovered};
+use crate::replica::public::{
+    Loss, LossHandler, OnLoss, Position, ReplicaId, ReplicaOptions, StateMachine, Version, Wait,
+};
+use crate::{Error, Member, Result};
+
+/// A replica receives nothing while this many bytes wait for its disk. The daemon's flow control then takes over.
+/// It also bounds a batch. A slow disk must sync one within the second for which the daemon waits for a replica to
+/// read.
+const BACKLOG_MAX: usize = 16 << 20;
+/// No entries are sent while this many bytes are uncommitted. Together with `IN_FLIGHT_MAX`, that bounds every member's
+/// log.
+const UNCOMMITTED_MAX: usize = 64 << 20;
+/// The maximum bytes of updates that all members together have sent and not received back.
+const IN_FLIGHT_MAX: usize = 128 << 20;
+/// How long a recipient waits for a silent donor that no other member replaces. It then starts a view, which leaves a
+/// stopped donor out. The time doubles with each attempt, because the donor may just be slow to take its snapshot.
+const DONOR_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Sends a frame, and returns whether the daemon has accepted it.
+type Offer<'a> = dyn FnMut(Frame<'_>) -> Result<bool> + 'a;
+
+enum Phase {
+    /// The replica is in no view, and `ViewChange` knows why.
+    Changing,
+    /// The view has a loss to report, and the loss handler must not run inside the state's method for a snapshot. The
+    /// replica receives nothing until that method has returned.
+    Deferred(Box<View>),
+    Active(Box<Active>),
+}
+
+impl Phase {
+    fn active(&self) -> Option<&Active> {
+        let Phase::Active(active) = self else { return None };
+        Some(active)
+    }
+
+    fn active_mut(&mut self) -> Option<&mut Active> {
+        let Phase::Active(active) = self else { return None };
+        Some(active)
+    }
+}
+
+/// One replica. `T` is how the caller of an update or read is told its outcome. After an error from any method, the
+/// replica must stop.
+pub struct Protocol<T> {
+    me: Member,
+    quorate: bool,
+    phase: Phase,
+    queue: Queue<T>,
+    ledger: Ledger,
+    change: ViewChange,
+    reporter: Reporter,
+    /// The snapshot that the state is writing to the directory.
+    saving: Option<Saving>,
+    lease: Option<Lease>,
+    /// How long this replica waits for a silent donor.
+    donor_timeout: Duration,
+    /// Bytes of its own updates that are sent and not delivered yet.
+    in_flight: usize,
+    on_loss: LossHandler,
+    loss: Option<Loss>,
+    /// The buffer in which outgoing messages are encoded.
+    frame: Vec<u8>,
+}
+
+/// The path of an update, in the order of its steps.
+impl<T> Protocol<T> {
+    /// Queues an update or, without one, a barrier.
+    pub fn submit(&mut self, update: Option<Vec<u8>>, deadline: Option<Instant>, caller: T, now: Instant) {
+        if let Some(lease) = &mut self.lease {
+            // An update renews the lease, because it may elect this replica.
+            if update.is_some() {
+                lease.on_request(LeaseRequest::Renew, now);
+            }
+        }
+        self.queue.push(update, deadline, caller);
+    }
+
+    /// Passes the pending messages to `send`, which returns false to refuse one. Returns whether it has accepted all.
+    pub fn flush(&mut self, now: Instant, mut send: impl FnMut(&[u8]) -> Result<bool>) -> Result<bool> {
+        let mut buffer = std::mem::take(&mut self.frame);
+        // This becomes false once `send` has refused a message, so that no later message overtakes that one.
+        let mut is_open = true;
+        let mut offer = |frame: Frame<'_>| -> Result<bool> {
+            if is_open {
+                buffer.clear();
+                frame.encode(&mut buffer);
+                is_open = send(&buffer)?;
+            }
+            Ok(is_open)
+        };
+        self.change.send(&self.reporter, &self.ledger, &mut offer, now)?;
+        self.send_in_view(&mut offer, now)?;
+        self.frame = buffer;
+        Ok(is_open)
+    }
+
+    /// Sends the promise before anything else. The acknowledgement precedes new entries, and a transfer for another
+    /// member comes last, so that backpressure delays a commit as little as possible.
+    fn send_in_view(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
+        let can_receive = self.can_receive();
+        let Some(active) = self.phase.active_mut() else { return Ok(()) };
+        if !can_receive {
+            active.excuse_donor(now);
+        }
+        let has_promised = active.send_promise(&self.ledger, offer)?;
+        if !has_promised {
+            return Ok(());
+        }
+        if active.holds_log() {
+            active.send_ack(&self.ledger, offer)?;
+            self.send_entries(offer)?;
+        } else {
+            self.ask_for_base(offer, now)?;
+        }
+        let Some(active) = self.phase.active_mut() else { return Ok(()) };
+        active.send_donation(&mut self.ledger, offer)
+    }
+
+    /// Multicasts the queued calls. Even their sender logs them only when the group delivers them.
+    fn send_entries(&mut self, offer: &mut Offer<'_>) -> Result<()> {
+        if !self.quorate || self.ledger.log().bytes() >= UNCOMMITTED_MAX {
+            return Ok(());
+        }
+        let quota = IN_FLIGHT_MAX / self.change.cluster().members.len().max(1);
+        while self.in_flight < quota {
+            let Some(call) = self.queue.next_unsent() else { break };
+            let is_sent = offer(Frame::Entry { id: call.id, update: call.update.as_deref() })?;
+            if !is_sent {
+                break;
+            }
+            self.in_flight += call.len();
+            self.queue.mark_sent();
+        }
+        Ok(())
+    }
+
+    /// Handles a message that the group has delivered. All members get the same messages in the same order.
+    pub fn on_message(&mut self, sender: Member, bytes: &[u8], now: Instant) -> Result<()> {
+        // A membership event lists only 128 members, so all ignore the same senders beyond those.
+        if self.change.cluster().members.binary_search(&sender).is_err() {
+            return Ok(());
+        }
+        let Some(frame) = Frame::decode(bytes) else { return self.on_unknown_message(sender, bytes, now) };
+        if sender == self.me {
+            self.on_own_frame(&frame);
+        }
+        if self.may_follow_gap() {
+            return Ok(());
+        }
+        let transition = match frame {
+            Frame::Restart => return self.on_change(|_| {}),
+            Frame::Close => self.change.on_close(),
+            Frame::Report(report) => self.change.on_report(sender, *report, &mut self.reporter, now),
+            frame => return self.on_frame_of_view(sender, frame, now),
+        };
+        self.follow(transition, now)
+    }
+
+    fn on_own_frame(&mut self, frame: &Frame<'_>) {
+        match frame {
+            Frame::Entry { update: Some(update), .. } => self.in_flight = self.in_flight.saturating_sub(update.len()),
+            Frame::Report(_) => self.change.on_own_report(),
+            _ => {}
+        }
+    }
+
+    /// **Rule 2: log nothing that may follow a gap.** Whether the ring has ended, so that messages are ignored until
+    /// the next one. Only a replica with a directory is told of that end.
+    fn may_follow_gap(&self) -> bool {
+        let is_transitional = self.change.cluster().is_transitional;
+        let is_in_view = !matches!(self.phase, Phase::Changing);
+        assert!(!(is_transitional && is_in_view), "no view goes on or begins between two rings");
+        is_transitional
+    }
+
+    /// Passes an entry, an acknowledgement, a promise or a part of a transfer to the view.
+    fn on_frame_of_view(&mut self, sender: Member, frame: Frame<'_>, now: Instant) -> Result<()> {
+        let Some(active) = self.phase.active_mut() else { return Ok(()) };
+        let is_ack = matches!(frame, Frame::Ack(_));
+        active.on_frame(sender, frame, &mut self.ledger, now)?;
+        active.try_adopt(&mut self.ledger, &mut self.queue, now);
+        if is_ack && active.held_by_all().is_some() {
+            self.change.reset_timeout();
+        }
+        Ok(())
+    }
+
+    /// The next batch for the log on disk. Its result goes to `on_done`.
+    pub fn take_batch(&mut self, urgency: Urgency, now: Instant) -> Option<Batch> {
+        self.ledger.take_batch(urgency, now)
+    }
+
+    /// Handles the result of a batch or a job.
+    pub fn on_done(&mut self, done: Done, now: Instant) {
+        self.ledger.on_done(&done);
+        if let Some(active) = self.phase.active_mut() {
+            active.on_done(done, &mut self.ledger, now);
+            active.try_adopt(&mut self.ledger, &mut self.queue, now);
+        }
+    }
+
+    /// Performs the steps that need the application's state: restores it, applies committed entries, and takes a
+    /// requested snapshot in memory. `finish` gets this replica's calls among those entries. Fails if the state panics.
+    pub fn advance<S: StateMachine>(
+        &mut self,
+        current: &mut Current<S>,
+        now: Instant,
+        finish: impl FnMut(Call<T>, Outcome<S::Output>),
+    ) -> Result<()> {
+        current.call(|current| {
+            let Some(active) = self.phase.active_mut() else { return };
+            let is_restored = active.try_restore(&mut self.ledger, current, now);
+            if is_restored {
+                self.donor_timeout = DONOR_TIMEOUT;
+                // The replica may have expected to get the missed entries instead.
+                self.queue.fail_sent_updates();
+            }
+            if !active.holds_log() {
+                return;
+            }
+            active.apply_committed(&mut self.ledger, &mut self.queue, current, finish);
+            if !self.ledger.has_directory() && active.must_donate_snapshot() {
+                active.donate(&current.state, self.ledger.log());
+            }
+        })
+    }
+}
+
+/// The start, and changes of the view.
+impl<T> Protocol<T> {
+    /// `seed` must be random, and `clock` is the time in nanoseconds since 1970.
+    pub fn new(me: Member, seed: u64, clock: u64, options: ReplicaOptions) -> Protocol<T> {
+        let outlives_restarts = options.saved.is_some() || options.directory.is_some();
+        let waits_for_all = options.waits_for_all.unwrap_or(outlives_restarts);
+        let version = match options.saved {
+            Some(version) => version,
+            None if options.initial_state_counts => Version::of_initial_state(seed),
+            None => Version::at(Position { index: 0, digest: seed }),
+        };
+        Protocol {
+            me,
+            quorate: true,
+            phase: Phase::Changing,
+            queue: Queue::new(seed),
+            ledger: Ledger::new(version),
+            change: ViewChange::new(me),
+            reporter: Reporter::new(seed, clock, waits_for_all),
+            saving: None,
+            lease: options.lease.map(Lease::new),
+            donor_timeout: DONOR_TIMEOUT,
+            in_flight: 0,
+            on_loss: options.on_loss,
+            loss: None,
+            frame: Vec::new(),
+        }
+    }
+
+    /// Wraps the state with which this replica starts.
+    pub fn adopt<S>(&self, state: S) -> Current<S> {
+        Current::new(state, self.version().clone())
+    }
+
+    /// Continues from the contents of a directory. It must be called before the first event.
+    pub fn recover(&mut self, recovered: Recovered, now: Instant) {
+        self.reporter.recover(&recovered.standing);
+        self.ledger.recover(recovered, now);
+    }
+
+    pub fn set_quorate(&mut self, quorate: bool) {
+        self.quorate = quorate;
+    }
+
+    /// Sets the configured nodes after a reload. `nodes` is 0 before the first ring event.
+    pub fn set_nodes(&mut self, nodes: u64, listed: &BTreeSet<u32>) {
+        self.change.set_nodes(nodes, listed);
+    }
+
+    /// Lets the next view form without these absent nodes, unless the group has stopped waiting by itself.
+    pub fn stop_waiting(&mut self, absent: &[u32]) {
+        if self.phase.active().is_none() {
+            self.reporter.waive(absent);
+            self.change.request_restart();
+        }
+    }
+
+    /// Applies a change of the group or the ring, and starts a view.
+    pub fn on_change(&mut self, change: impl FnOnce(&mut Cluster)) -> Result<()> {
+        self.end_view();
+        self.change.on_change(change)
+    }
+
+    /// Handles bytes that are no frame. All members ignore those of a later release or of a program that is no replica.
+    fn on_unknown_message(&mut self, sender: Member, bytes: &[u8], now: Instant) -> Result<()> {
+        let Some(epoch) = wire::older_report(bytes) else { return Ok(()) };
+        let transition = self.change.on_older_report(sender, epoch, &mut self.reporter);
+        self.follow(transition, now)
+    }
+
+    fn follow(&mut self, transition: Transition, now: Instant) -> Result<()> {
+        match transition {
+            Transition::Stay => {}
+            Transition::End => self.end_view(),
+            Transition::Refuse => {
+                self.end_view();
+                self.reporter.promise(&mut self.ledger);
+            }
+            Transition::Enter(view) => self.enter(view, now)?,
+        }
+        Ok(())
+    }
+
+    fn end_view(&mut self) {
+        self.phase = Phase::Changing;
+        if let Some(jobs) = self.ledger.jobs() {
+            jobs.discard_transfers();
+        }
+    }
+
+    /// Reports the losses first, because the application may refuse them, and the replica must then be unchanged.
+    fn enter(&mut self, view: Box<View>, now: Instant) -> Result<()> {
+        let mut losses = Vec::from_iter(view.shared_loss());
+        if !self.ledger.log().contains(view.base().position) {
+            losses.extend(view.loss_of(self.version()));
+        }
+        if !losses.is_empty() && self.saving.is_some() {
+            self.phase = Phase::Deferred(view);
+            return Ok(());
+        }
+        for loss in losses {
+            self.report_loss(loss)?;
+        }
+        if let Some(lease) = &mut self.lease {
+            lease.on_view();
+        }
+        self.reporter.on_view(&view);
+        self.reporter.promise(&mut self.ledger);
+
+        let mut active = Active::new(self.me, *view, &self.ledger, now);
+        if active.reception().is_some_and(|reception| reception.needs_snapshot()) {
+            self.queue.fail_sent_updates();
+        }
+        active.try_adopt(&mut self.ledger, &mut self.queue, now);
+        self.phase = Phase::Active(Box::new(active));
+        Ok(())
+    }
+
+    fn report_loss(&mut self, loss: Loss) -> Result<()> {
+        // The panic hook has printed the message of a panic.
+        let answer = catch_unwind(AssertUnwindSafe(|| (self.on_loss)(&loss)));
+        match answer {
+            Ok(OnLoss::Continue) => self.loss = Some(loss),
+            Ok(OnLoss::Stop) => return Err(Error::Lost(Box::new(loss))),
+            Err(_) => return Err(Error::Stopped("its loss handler has panicked")),
+        }
+        Ok(())
+    }
+
+    /// Asks for a transfer, and starts a view if no donor answers for too long.
+    fn ask_for_base(&mut self, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
+        let Some(active) = self.phase.active_mut() else { return Ok(()) };
+        let silence = active.send_request(offer, now)?;
+        if silence < self.donor_timeout {
+            return Ok(());
+        }
+        let is_sent = offer(Frame::Restart)?;
+        if is_sent {
+            self.donor_timeout = self.donor_timeout.saturating_mul(2);
+        }
+        Ok(())
+    }
+}
+
+/// Snapshot files.
+impl<T> Protocol<T> {
+    /// The next job for the directory. Its result goes to `on_done`.
+    pub fn take_job(&mut self) -> Option<Job> {
+        self.ledger.jobs()?.pop()
+    }
+
+    /// Returns true if the state is to write a snapshot to the directory now. Its bytes go to `extend_snapshot`, and
+    /// its result to `end_snapshot`. In between, the protocol can do everything except `advance`.
+    pub fn begin_snapshot(&mut self, now: Instant) -> bool {
+        if let Some(active) = self.phase.active_mut() {
+            self.saving = Saving::begin(self.me, active, &mut self.ledger, now);
+        }
+        self.saving.is_some()
+    }
+
+    /// Returns false if the snapshot is no longer needed.
+    pub fn extend_snapshot(&mut self, bytes: Vec<u8>) -> bool {
+        let Some(saving) = &mut self.saving else { return false };
+        saving.extend(bytes, self.phase.active(), &mut self.ledger)
+    }
+
+    pub fn end_snapshot(&mut self, result: io::Result<()>, now: Instant) -> Result<()> {
+        if let Some(saving) = self.saving.take() {
+            saving.end(result, self.phase.active_mut(), &mut self.ledger, now);
+        }
+        match std::mem::replace(&mut self.phase, Phase::Changing) {
+            Phase::Deferred(view) => return self.enter(view, now),
+            phase => self.phase = phase,
+        }
+        Ok(())
+    }
+
+    /// The bytes that wait to be written to snapshot files.
+    pub fn snapshot_backlog(&self) -> usize {
+        self.ledger.snapshot_backlog()
+    }
+
+    /// Why the state has failed to write the snapshot that its directory needs.
+    pub fn snapshot_failure(&self) -> Option<Error> {
+        let reason = self.ledger.compaction_failure()?;
+        Some(Error::Storage(format!("its snapshot has failed: {reason}")))
+    }
+}
+
+/// Timeouts, failed calls and the status.
+impl<T> Protocol<T> {
+    /// Fails the calls whose time is up, and acts on the leases that have ended.
+    pub fn expire(&mut self, now: Instant) {
+        self.queue.expire(now, &Error::Unavailable(self.obstacle()));
+        self.check_lease(now);
+    }
+
+    pub fn request_lease(&mut self, request: LeaseRequest, now: Instant) {
+        if let Some(lease) = &mut self.lease {
+            lease.on_request(request, now);
+        }
+        self.check_lease(now);
+    }
+
+    /// Starts a view if this replica's lease has ended, or if a participant has been silent for as long (see `lease`).
+    fn check_lease(&mut self, now: Instant) {
+        let Some(lease) = &mut self.lease else { return };
+        let has_ended = lease.take_end(now);
+        let finds_silence = match self.phase.active() {
+            Some(active) if active.holds_log() => {
+                lease.finds_silence(active.held_by_all(), self.ledger.log().end().index, now)
+            }
+            _ => false,
+        };
+        if has_ended || finds_silence {
+            self.change.request_restart();
+        }
+        if has_ended {
+            self.reporter.change_incarnation();
+            // The next view would send a pending candidacy again, and so elect an id that has no lease.
+            self.queue.fail_all(&Error::Unavailable(self.obstacle()));
+        }
+    }
+
+    /// Fails all calls, because the replica stops.
+    pub fn stop(&mut self, error: &Error) {
+        self.queue.fail_all(error);
+    }
+
+    /// The calls that have failed or cannot be served.
+    pub fn take_failed(&mut self) -> Vec<(Call<T>, Error)> {
+        match self.readiness() {
+            Err(error) if self.change.is_blocked() => self.queue.fail_all(&error),
+            Err(error @ (Error::Unavailable(Wait::Quorum) | Error::Transfer(_))) => self.queue.fail_unsent(&error),
+            _ => {}
+        }
+        self.queue.take_failed()
+    }
+
+    /// The last loss since the previous call.
+    pub fn take_loss(&mut self) -> Option<Loss> {
+        self.loss.take()
+    }
+
+    /// Whether the next event may be passed on. If not, that changes after a result of the disk or the end of a
+    /// snapshot.
+    pub fn can_receive(&self) -> bool {
+        let backlog = self.ledger.log_backlog() + self.ledger.snapshot_backlog();
+        let is_overrun = self.saving.is_some() && self.ledger.log().bytes() > BUFFERED_MAX;
+        backlog < BACKLOG_MAX && !is_overrun && !matches!(self.phase, Phase::Deferred(_))
+    }
+
+    /// Succeeds if the replica is current and accepts updates; otherwise the error says why not.
+    pub fn readiness(&self) -> Result<()> {
+        if !self.quorate {
+            return Err(Error::Unavailable(Wait::Quorum));
+        }
+        if let Some(active) = self.phase.active() {
+            if let Some(reason) = active.reception().and_then(|reception| reception.failure()) {
+                return Err(Error::Transfer(reason.to_owned()));
+            }
+            if active.is_ready() {
+                return Ok(());
+            }
+        }
+        Err(Error::Unavailable(self.obstacle()))
+    }
+
+    /// The reason why pending calls have no result yet.
+    pub fn obstacle(&self) -> Wait {
+        if !self.quorate {
+            return Wait::Quorum;
+        }
+        match &self.phase {
+            Phase::Changing => self.change.obstacle(&self.ledger),
+            Phase::Deferred(_) => Wait::State,
+            Phase::Active(active) => active.obstacle(&self.ledger).unwrap_or(Wait::Daemon),
+        }
+    }
+
+    pub fn id(&self) -> ReplicaId {
+        ReplicaId { node: self.me.node, pid: self.me.pid, incarnation: self.reporter.incarnation() }
+    }
+
+    /// The version of the applied state.
+    pub fn version(&self) -> &Version {
+        self.ledger.log().start()
+    }
+
+    /// The participants of its view.
+    pub fn members(&self) -> impl Iterator<Item = ReplicaId> + Clone + '_ {
+        let active = self.phase.active();
+        active.into_iter().flat_map(|active| active.view().participants().values().copied())
+    }
+
+    /// Whether each participant of its view has a directory.
+    pub fn is_durable(&self) -> bool {
+        self.phase.active().is_some_and(|active| active.view().is_durable())
+    }
+}

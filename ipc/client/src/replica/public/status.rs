@@ -1,0 +1,127 @@
+//! The status that a replica reports to its application.
+
+use std::fmt;
+
+use super::ids::ReplicaId;
+use super::loss::Loss;
+use super::version::Version;
+use crate::{Error, Member};
+
+/// The condition of a replica at one moment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Status {
+    /// This replica.
+    pub id: ReplicaId,
+    /// The replicas with which it works, itself included, sorted. Empty while they have not agreed on a state.
+    pub members: Vec<ReplicaId>,
+    /// The version of its state. [`Version::stamp`] has the position. To save the state, use
+    /// [`Replica::read_with_version`](crate::Replica::read_with_version), because the state may have changed since.
+    pub version: Version,
+    /// Why it is not ready, or why its calls have had no result for a second. A replica that has stopped waits for
+    /// nothing: check `failure` too.
+    pub waiting: Option<Wait>,
+    /// The last loss in which it has taken part.
+    pub loss: Option<Loss>,
+    /// The error of a step that it keeps repeating: a state transfer, a snapshot for its directory, or reading the
+    /// nodelist again. Until the last has succeeded, the replica works with the previous nodelist.
+    pub retrying: Option<Error>,
+    /// Why it has stopped. It has then left the group for good, and its updates fail with this error.
+    pub failure: Option<Error>,
+    /// What it has found in its [directory](crate::ReplicaOptions::directory) at its start; `None` without one.
+    pub directory: Option<Found>,
+    /// With [`Found::Damaged`]: what was damaged, and where the files are kept.
+    pub damage: Option<String>,
+    /// Whether each of the `members` has a directory, and has a node of its own. Only then does an update survive the
+    /// restart of all replicas.
+    pub is_durable: bool,
+    /// Counts the changes of the state and of the fields above, except `failure`. A read advances the position in
+    /// `version`, but does not count.
+    pub(crate) changes: u64,
+}
+
+/// The condition of a replica's directory at its start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Found {
+    /// It has had a state, from which the replica continues.
+    Intact,
+    /// It was missing, or has had no state. That is expected only at the node's first start. The replica gets the state
+    /// from the others.
+    Empty,
+    /// Its files were damaged, and have been moved to a subdirectory. The replica gets the state from the others.
+    Damaged,
+}
+
+/// What a replica waits for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Wait {
+    /// Its partition has no quorum.
+    Quorum,
+    /// Too few nodes have a replica.
+    MoreReplicas {
+        /// The nodes that have one.
+        present: u64,
+        /// All nodes of the cluster.
+        nodes: u64,
+    },
+    /// A replica on one of these nodes may have newer updates than any replica that is present. The list is empty if
+    /// the configuration has no node ids. [`Replica::stop_waiting`](crate::Replica::stop_waiting) ends the wait.
+    AbsentNodes(Vec<u32>),
+    /// These replicas are in the group but do not answer, and the others are too few without them.
+    Replicas(Vec<Member>),
+    /// The given member has yet to send its snapshot of the state.
+    Snapshot(Member),
+    /// The local daemon does not deliver: it is frozen, or its ring has stalled.
+    Daemon,
+    /// A method of the local state, or a read of it, has not returned.
+    State,
+    /// Each of these replicas says that its [initial state counts](crate::ReplicaOptions::initial_state_counts).
+    InitialStates(Vec<Member>),
+    /// The given member has yet to send the updates that this replica has missed.
+    Updates(Member),
+    /// The replica is loading its directory, or a write to it has not been synced yet.
+    Directory,
+    /// These members are of release 0.6.0 or earlier. The replica takes no part in the group until they have left it,
+    /// and keeps its state. Upgrade all replicas of such a group to 0.7.0 first.
+    OlderReplicas(Vec<Member>),
+}
+
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const WARNING: &str = "which may have newer updates: bring it back, and do not restart the running replicas; \
+             if it is gone for good, let a program call stop_waiting";
+        match self {
+            Wait::Quorum => write!(f, "quorum: check `evensong status`"),
+            Wait::MoreReplicas { present, nodes } => {
+                write!(f, "replicas on more than half of the nodes: {present} of {nodes} have one")
+            }
+            Wait::AbsentNodes(nodes) if nodes.is_empty() => write!(f, "the replica of an absent node, {WARNING}"),
+            Wait::AbsentNodes(nodes) => write!(f, "the replica on node {}, {WARNING}", list(nodes, " or ")),
+            Wait::Replicas(members) => {
+                write!(f, "an answer from {}: continue or end a process that is stopped", list(members, " and "))
+            }
+            Wait::Snapshot(donor) => write!(f, "a snapshot from {donor}"),
+            Wait::Daemon => write!(f, "the local daemon or its ring: check `evensong status`"),
+            Wait::State => write!(f, "a method or a read of its own state to return"),
+            Wait::InitialStates(members) => write!(
+                f,
+                "a single initial state: {} each say that theirs counts, so restart all but one without that option",
+                list(members, " and ")
+            ),
+            Wait::Updates(donor) => write!(f, "the updates that it has missed, from {donor}"),
+            Wait::Directory => write!(f, "the disk of its directory"),
+            Wait::OlderReplicas(members) => write!(
+                f,
+                "the replicas of release 0.6.0 or earlier to leave the group: upgrade through 0.7.0, one replica at a \
+                 time, and begin with those that have no state yet; the older replicas are {}",
+                list(members, " and ")
+            ),
+        }
+    }
+}
+
+fn list(items: &[impl ToString], separator: &str) -> String {
+    Vec::from_iter(items.iter().map(ToString::to_string)).join(separator)
+}

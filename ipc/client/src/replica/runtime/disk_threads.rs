@@ -1,0 +1,143 @@
+//! The two threads that do a replica's disk I/O, so that the replica's own thread never waits for the disk. One appends
+//! to the log. The other does all further jobs, so that a large snapshot does not delay an update.
+
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{mpsc, Arc};
+use std::thread::JoinHandle;
+
+use nix::sys::eventfd::{EfdFlags, EventFd};
+
+use crate::replica::disk::{Home, JobRunner, LogWriter};
+use crate::replica::model::work::{Batch, Done, Job};
+use crate::replica::public::Spawn;
+use crate::{Error, Result};
+
+pub struct DiskThreads {
+    batches: mpsc::Sender<Batch>,
+    jobs: mpsc::Sender<Job>,
+    results: mpsc::Receiver<io::Result<Done>>,
+    wakeup: Arc<EventFd>,
+    /// This field is dropped last, when the threads have seen their channels close.
+    _threads: Joiner,
+}
+
+impl DiskThreads {
+    pub fn start(home: Home, mut writer: LogWriter, spawn: Spawn) -> Result<DiskThreads> {
+        let refused = |error: io::Error| Error::Refused(format!("cannot start a thread: {error}"));
+        let wakeup = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
+        let wakeup = Arc::new(wakeup.map_err(|error| Error::Refused(format!("cannot create an eventfd: {error}")))?);
+        let mut threads = Joiner::default();
+        let (sender, results) = mpsc::channel();
+        let (batches, batch_queue) = mpsc::channel::<Batch>();
+        let (jobs, job_queue) = mpsc::channel::<Job>();
+
+        let reporter = Reporter { sender, wakeup: Arc::clone(&wakeup) };
+        let log_reporter = reporter.clone();
+        let append = move || {
+            let perform = |batch: Batch| Ok(Done::Synced { obsolete: writer.append(&batch)? });
+            if log_reporter.serve(batch_queue, perform).is_ok() {
+                // The mark only helps to recognize damage, and nobody is left to be told of a failure.
+                let _ = writer.sync_mark();
+            }
+        };
+        threads.handles.push(spawn("replica-log", Box::new(append)).map_err(refused)?);
+        let is_stopped = Arc::clone(&threads.is_stopped);
+        let work = move || {
+            let mut runner = JobRunner::new(home);
+            let _ = reporter.serve(job_queue, |job| {
+                // The next start removes the files that the remaining jobs would have finished or removed.
+                if is_stopped.load(Ordering::Relaxed) {
+                    return Err(io::ErrorKind::Interrupted.into());
+                }
+                runner.perform(job)
+            });
+        };
+        threads.handles.push(spawn("replica-files", Box::new(work)).map_err(refused)?);
+        Ok(DiskThreads { batches, jobs, results, wakeup, _threads: threads })
+    }
+
+    pub fn append(&self, batch: Batch) {
+        // The thread ends only after a failure, which `try_recv` reports.
+        let _ = self.batches.send(batch);
+    }
+
+    pub fn perform(&self, job: Job) {
+        // As in `append`.
+        let _ = self.jobs.send(job);
+    }
+
+    /// The next result, if there is one. After an error, the replica must stop.
+    pub fn try_recv(&self) -> Result<Option<Done>> {
+        match self.results.try_recv() {
+            Ok(Ok(done)) => Ok(Some(done)),
+            Ok(Err(error)) => Err(Error::Storage(error.to_string())),
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// Makes the descriptor unreadable until the next result. Call `try_recv` afterwards.
+    pub fn reset_wakeup(&self) {
+        // The read fails only if the counter is 0 already.
+        let _ = self.wakeup.read();
+    }
+}
+
+/// Becomes readable when there may be a result.
+impl AsFd for DiskThreads {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.wakeup.as_fd()
+    }
+}
+
+#[derive(Clone)]
+struct Reporter {
+    sender: mpsc::Sender<io::Result<Done>>,
+    wakeup: Arc<EventFd>,
+}
+
+/// A request has failed, and the failure has been reported.
+struct Failed;
+
+impl Reporter {
+    /// Performs requests until their channel closes or one fails. Nothing may be written after a failure, because the
+    /// contents of the file are then unknown.
+    fn serve<R>(
+        &self,
+        queue: mpsc::Receiver<R>,
+        mut perform: impl FnMut(R) -> io::Result<Done>,
+    ) -> std::result::Result<(), Failed> {
+        for request in queue {
+            // The panic hook has printed the message of a panic.
+            let result = catch_unwind(AssertUnwindSafe(|| perform(request)));
+            let result = result.unwrap_or_else(|_| Err(io::Error::other("a thread for its disk has panicked")));
+            let has_failed = result.is_err();
+            // The receiver is gone if the replica has stopped. If the wake-up fails, the replica wakes within a tick.
+            let _ = self.sender.send(result);
+            let _ = self.wakeup.write(1);
+            if has_failed {
+                return Err(Failed);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Waits for threads when it is dropped.
+#[derive(Default)]
+struct Joiner {
+    handles: Vec<JoinHandle<()>>,
+    is_stopped: Arc<AtomicBool>,
+}
+
+impl Drop for Joiner {
+    fn drop(&mut self) {
+        self.is_stopped.store(true, Ordering::Relaxed);
+        for thread in self.handles.drain(..) {
+            // The panic hook has printed the message of a panic.
+            let _ = thread.join();
+        }
+    }
+}
