@@ -199,5 +199,8 @@ unsafe fn directory(path: *const c_char) -> Result<Option<PathBuf>> {
 
 /// `None` for 0, which selects the default.
 fn duration(milliseconds: u32) -> Option<Duration> {
-    (milliseconds > 0).then(|| Duration::from_millis(milliseconds.into()))
+    if milliseconds == 0 {
+        return None;
+    }
+    Some(Duration::from_millis(milliseconds.into()))
 }

@@ -70,7 +70,12 @@ struct Slot {
 impl Candidate {
     pub fn new(election: Election) -> Result<Arc<Candidate>> {
         let (jobs, received) = sync_channel::<Job>(1);
-        let thread = threads::spawn("election", Box::new(move || received.into_iter().for_each(|job| job())));
+        let work = move || {
+            for job in received {
+                job();
+            }
+        };
+        let thread = threads::spawn("election", Box::new(work));
         let thread = thread.map_err(|error| Error::Refused(format!("cannot start a thread: {error}")))?;
         let slot = Mutex::new(Slot { election: Some(election), helper: Some((jobs, thread)) });
         Ok(Arc::new(Candidate { slot, returned: Condvar::new() }))
@@ -113,7 +118,8 @@ impl Candidate {
     /// Waits for the action in progress, and for the end of both threads. The replica must be stopped already.
     pub fn close(&self) {
         let mut slot = self.lock_when_idle();
-        let (election, helper) = (slot.election.take(), slot.helper.take());
+        let election = slot.election.take();
+        let helper = slot.helper.take();
         drop(slot);
         self.returned.notify_all();
         drop(election);

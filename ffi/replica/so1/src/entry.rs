@@ -48,7 +48,10 @@ fn run(after_panic: cs_error_t, body: impl FnOnce() -> Result<()>) -> cs_error_t
 fn may_wait() -> Result<()> {
     let text = "this call could deadlock, because the callback runs on the library's thread or with the state locked: \
                 use a submit function, or call after the callback has returned";
-    (!IS_RESTRICTED.get()).then_some(()).ok_or(Failure::new(cs_error_t::CS_ERR_BAD_OPERATION, text))
+    if IS_RESTRICTED.get() {
+        return Err(Failure::new(cs_error_t::CS_ERR_BAD_OPERATION, text));
+    }
+    Ok(())
 }
 
 /// Runs a callback in which the waiting functions must fail.
@@ -62,7 +65,10 @@ pub fn restricted<R>(callback: impl FnOnce() -> R) -> R {
 pub fn is_not_forked() -> Result<()> {
     let text = "the process was forked while it had a replica, and the child lacks the library's threads: \
                 fork before initializing, or exec in the child";
-    (!IS_FORKED.load(Ordering::Relaxed)).then_some(()).ok_or(Failure::new(cs_error_t::CS_ERR_BAD_OPERATION, text))
+    if IS_FORKED.load(Ordering::Relaxed) {
+        return Err(Failure::new(cs_error_t::CS_ERR_BAD_OPERATION, text));
+    }
+    Ok(())
 }
 
 /// While one exists, a fork disables the library in the child. Even a new handle would not be safe there, because the

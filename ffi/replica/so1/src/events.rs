@@ -92,7 +92,8 @@ impl Events {
         let events = Arc::clone(self);
         Box::new(move |notice| {
             let mut queue = events.lock();
-            if !queue.has_stopped && !std::mem::replace(&mut queue.has_change, true) {
+            if !queue.has_stopped && !queue.has_change {
+                queue.has_change = true;
                 queue.push(Event::Changed);
             }
             queue.has_stopped |= notice == Notice::Stopped;

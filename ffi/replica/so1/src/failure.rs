@@ -102,6 +102,8 @@ pub fn text(from: &str) -> Text {
     let mut text = [0; EVENSONG_REPLICA_TEXT_SIZE];
     let fitting = from.char_indices().take_while(|(at, character)| at + character.len_utf8() < text.len());
     let len = fitting.last().map_or(0, |(at, character)| at + character.len_utf8());
-    text.iter_mut().zip(&from.as_bytes()[..len]).for_each(|(to, byte)| *to = *byte as c_char);
+    for (to, byte) in text.iter_mut().zip(&from.as_bytes()[..len]) {
+        *to = *byte as c_char;
+    }
     text
 }

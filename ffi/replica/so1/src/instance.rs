@@ -37,7 +37,9 @@ enum Kind {
 }
 
 pub fn start_replica(name: &str, given: &evensong_replica_options_t, options: ReplicaOptions) -> Result<u64> {
-    let (machine, watch, events) = (Machine::new(given)?, ForkWatch::new()?, Events::new()?);
+    let machine = Machine::new(given)?;
+    let watch = ForkWatch::new()?;
+    let events = Events::new()?;
     let breakage = Arc::clone(&machine.breakage);
     let options = options.embedded(events.observer(), threads::spawn);
     let replica = Replica::join_with(&Daemon::from_env(), name, machine, options)?;
@@ -47,9 +49,11 @@ pub fn start_replica(name: &str, given: &evensong_replica_options_t, options: Re
 }
 
 pub fn start_election(name: &str, given: &evensong_election_options_t, options: ElectionOptions) -> Result<u64> {
-    let (watch, events) = (ForkWatch::new()?, Events::new()?);
+    let watch = ForkWatch::new()?;
+    let events = Events::new()?;
     let election = Election::join(&Daemon::from_env(), name, options.embedded(events.observer(), threads::spawn))?;
-    let (control, kind) = (election.control(), Kind::Election(Candidate::new(election)?));
+    let control = election.control();
+    let kind = Kind::Election(Candidate::new(election)?);
     insert(Instance { context: Pointer(given.context), control, events, changed: given.changed, kind, _watch: watch })
 }
 

@@ -67,7 +67,9 @@ pub unsafe extern "C" fn evensong_replica_initialize(
 ) -> cs_error_t {
     // SAFETY: the caller guarantees that the pointers are valid.
     waiting(|| unsafe {
-        let (out, name, given) = (required(handle, "handle")?, arguments::name(name)?, arguments::options(options)?);
+        let out = required(handle, "handle")?;
+        let name = arguments::name(name)?;
+        let given = arguments::options(options)?;
         instance::start_replica(name, &given, arguments::replica_options(&given)?).map(|made| out.write(made))
     })
 }
@@ -104,9 +106,9 @@ pub extern "C" fn evensong_replica_wait_ready(handle: evensong_replica_handle_t,
 
 /// Ends the group's wait for absent nodes, and accepts that their updates are lost.
 ///
-/// Call it on any one replica or candidate whose status is `EVENSONG_WAIT_ABSENT_NODES`, and only if those nodes are gone
-/// for good or have lost their state. The whole group then continues from the newest copy that it has, after the loss
-/// callbacks have agreed. The call does not wait for that: `evensong_replica_wait_ready` does.
+/// Call it on any one replica or candidate whose status is `EVENSONG_WAIT_ABSENT_NODES`, and only if those nodes are
+/// gone for good or have lost their state. The whole group then continues from the newest copy that it has, after the
+/// loss callbacks have agreed. The call does not wait for that: `evensong_replica_wait_ready` does.
 ///
 /// # Errors
 ///
@@ -153,13 +155,16 @@ pub unsafe extern "C" fn evensong_replica_update(
     result_len: *mut usize,
 ) -> cs_error_t {
     updating(|| {
+        let instance = find(handle)?;
         // SAFETY: the caller guarantees that the pointer is valid.
-        let (instance, update) = (find(handle)?, unsafe { arguments::update(data, len) }?);
+        let update = unsafe { arguments::update(data, len) }?;
         let out = if result_size > 0 { Some(required(result, "result")?) } else { None };
         let output = instance.with_replica(|replica| replica.update(update))?;
         // SAFETY: the caller guarantees that the pointers are valid, and no more than `result_size` bytes are written.
         unsafe {
-            out.into_iter().for_each(|out| out.cast::<u8>().copy_from(output.as_ptr(), output.len().min(result_size)));
+            if let Some(out) = out {
+                out.cast::<u8>().copy_from(output.as_ptr(), output.len().min(result_size));
+            }
             store(result_len, output.len());
         }
         Ok(())
@@ -189,9 +194,11 @@ pub unsafe extern "C" fn evensong_replica_submit(
     argument: *mut c_void,
 ) -> cs_error_t {
     immediate(|| {
+        let instance = find(handle)?;
         // SAFETY: the caller guarantees that the pointer is valid.
-        let (instance, update) = (find(handle)?, unsafe { arguments::update(data, len) }?);
-        let (events, argument) = (Arc::clone(&instance.events), Pointer(argument));
+        let update = unsafe { arguments::update(data, len) }?;
+        let events = Arc::clone(&instance.events);
+        let argument = Pointer(argument);
         let then = move |result| events.complete(Event::Done(done, argument, result));
         instance.with_replica(|replica| instance.events.admit(|| replica.submit_then(update, then)))
     })
@@ -213,7 +220,8 @@ pub unsafe extern "C" fn evensong_replica_read(
     argument: *mut c_void,
 ) -> cs_error_t {
     waiting(|| {
-        let (instance, read) = (find(handle)?, read.ok_or_else(|| Failure::null("read"))?);
+        let instance = find(handle)?;
+        let read = read.ok_or_else(|| Failure::null("read"))?;
         // SAFETY: the program has supplied this callback for these pointers.
         let call = || unsafe { read(instance.context.get(), argument) };
         instance.with_replica(|replica| replica.read(|_| restricted(call)))
@@ -237,8 +245,11 @@ pub unsafe extern "C" fn evensong_replica_submit_read(
     argument: *mut c_void,
 ) -> cs_error_t {
     immediate(|| {
-        let (instance, read) = (find(handle)?, read.ok_or_else(|| Failure::null("read"))?);
-        let (events, context, argument) = (Arc::clone(&instance.events), instance.context, Pointer(argument));
+        let instance = find(handle)?;
+        let read = read.ok_or_else(|| Failure::null("read"))?;
+        let events = Arc::clone(&instance.events);
+        let context = instance.context;
+        let argument = Pointer(argument);
         let then = move |passed: evensong_client::Result<()>| {
             // SAFETY: the program has supplied this callback for these pointers.
             let result = passed.map(|()| restricted(|| unsafe { read(context.get(), argument.get()) }));
@@ -268,7 +279,8 @@ pub unsafe extern "C" fn evensong_replica_read_local(
     argument: *mut c_void,
 ) -> cs_error_t {
     waiting(|| {
-        let (instance, read) = (find(handle)?, read.ok_or_else(|| Failure::null("read"))?);
+        let instance = find(handle)?;
+        let read = read.ok_or_else(|| Failure::null("read"))?;
         // SAFETY: the program has supplied this callback for these pointers.
         let call = || unsafe { read(instance.context.get(), argument) };
         instance.with_replica(|replica| replica.read_within(timeout(timeout_ms), |_, _| restricted(call)))
@@ -279,8 +291,8 @@ pub unsafe extern "C" fn evensong_replica_read_local(
 ///
 /// Works like `evensong_replica_read_local`, and also passes the version to `save`. A program with a directory needs
 /// this only for backups. Store the state and the version so that a crash cannot separate them, for example in one file
-/// that is renamed. Updates wait while `save` runs, so copy a large state there, and write it afterwards. The copy lacks
-/// all later updates, so only a directory protects those from a power failure.
+/// that is renamed. Updates wait while `save` runs, so copy a large state there, and write it afterwards. The copy
+/// lacks all later updates, so only a directory protects those from a power failure.
 ///
 /// To start from the copy, load the state, and pass the version to `evensong_replica_initialize` as `saved_version`. If
 /// the group has gone on meanwhile, the replica gets a snapshot. If half of the replicas or more start from copies, the
@@ -297,7 +309,8 @@ pub unsafe extern "C" fn evensong_replica_save(
     argument: *mut c_void,
 ) -> cs_error_t {
     waiting(|| {
-        let (instance, save) = (find(handle)?, save.ok_or_else(|| Failure::null("save"))?);
+        let instance = find(handle)?;
+        let save = save.ok_or_else(|| Failure::null("save"))?;
         let context = instance.context.get();
         // SAFETY: the program has supplied this callback for these pointers, and the version outlives the call.
         let call = |version: String| restricted(|| unsafe { save(context, version.as_ptr().cast(), argument) });
@@ -333,7 +346,8 @@ pub unsafe extern "C" fn evensong_replica_status_get(
 #[no_mangle]
 pub unsafe extern "C" fn evensong_replica_fd_get(handle: evensong_replica_handle_t, fd: *mut c_int) -> cs_error_t {
     immediate(|| {
-        let (instance, out) = (find(handle)?, required(fd, "fd")?);
+        let instance = find(handle)?;
+        let out = required(fd, "fd")?;
         // SAFETY: the caller guarantees that the pointer is valid.
         unsafe { out.write(instance.events.descriptor()) };
         Ok(())
@@ -382,8 +396,8 @@ pub extern "C" fn evensong_replica_last_error() -> *const c_char {
 /// Copies the `len` bytes at `data` to the end of `buffer`, which is valid only during the callback that has got it. If
 /// this call fails, that callback counts as failed, whatever it returns.
 ///
-/// With a directory, a snapshot goes to its file while it is appended, so it needs no second copy in memory. The call can
-/// then wait for the disk, and only the callback's own thread may make it.
+/// With a directory, a snapshot goes to its file while it is appended, so it needs no second copy in memory. The call
+/// can then wait for the disk, and only the callback's own thread may make it.
 ///
 /// # Errors
 ///
@@ -431,7 +445,9 @@ pub unsafe extern "C" fn evensong_election_initialize(
 ) -> cs_error_t {
     // SAFETY: the caller guarantees that the pointers are valid.
     waiting(|| unsafe {
-        let (out, name, given) = (required(handle, "handle")?, arguments::name(name)?, arguments::options(options)?);
+        let out = required(handle, "handle")?;
+        let name = arguments::name(name)?;
+        let given = arguments::options(options)?;
         instance::start_election(name, &given, arguments::election_options(&given)?).map(|made| out.write(made))
     })
 }
@@ -481,8 +497,10 @@ pub unsafe extern "C" fn evensong_election_leader_get(
 unsafe fn ask(handle: u64, action: Action, leader: *mut evensong_leader_t) -> cs_error_t {
     let mut found = evensong_leader_t::default();
     let code = waiting(|| {
-        let (instance, _) = (find(handle)?, required(leader, "leader")?);
-        instance.candidate()?.run(action).map(|leader| found = leader)
+        let instance = find(handle)?;
+        required(leader, "leader")?;
+        found = instance.candidate()?.run(action)?;
+        Ok(())
     });
     // SAFETY: the caller guarantees that the pointer is valid.
     unsafe { store(leader, found) };
@@ -523,8 +541,10 @@ pub unsafe extern "C" fn evensong_election_submit(
 ) -> cs_error_t {
     immediate(|| {
         let instance = find(handle)?;
-        let (candidate, action) = (instance.candidate()?, Action::from_number(action)?);
-        let (events, argument) = (Arc::clone(&instance.events), Pointer(argument));
+        let candidate = instance.candidate()?;
+        let action = Action::from_number(action)?;
+        let events = Arc::clone(&instance.events);
+        let argument = Pointer(argument);
         let then = move |result| events.complete(Event::Leader(done, argument, result));
         instance.is_running()?;
         instance.events.admit(|| candidate.submit(action, then))

@@ -76,11 +76,13 @@ impl StateMachine for Machine {
     type Output = Vec<u8>;
 
     fn execute(&mut self, update: Update<'_>) -> Vec<u8> {
-        let (sender, stamp) = (convert::id(update.sender), convert::stamp(update.stamp));
+        let sender = convert::id(update.sender);
+        let stamp = convert::stamp(update.stamp);
         let update = evensong_update_t { data: update.data.as_ptr().cast(), len: update.data.len(), sender, stamp };
         let mut output = Vec::new();
         let applied = collect("apply", Sink::Memory(&mut output), |result| {
-            // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the call.
+            // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the
+            // call.
             unsafe { (self.apply)(self.context.get(), &raw const update, result) }
         });
         if let Err(reason) = applied {
@@ -91,7 +93,8 @@ impl StateMachine for Machine {
 
     fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
         let Some(callback) = self.members else { return };
-        let (members, stamp) = (Vec::from_iter(members.iter().copied().map(convert::id)), convert::stamp(stamp));
+        let members = Vec::from_iter(members.iter().copied().map(convert::id));
+        let stamp = convert::stamp(stamp);
         // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the call.
         let call = || unsafe { callback(self.context.get(), members.as_ptr(), members.len(), &raw const stamp) };
         check("members", call).unwrap_or_else(|reason| self.break_down(&reason));
@@ -157,7 +160,8 @@ pub fn loss_handler(callback: evensong_loss_fn_t, context: Pointer) -> Result<im
             Loss::Discards { adopted, .. } => (EVENSONG_LOSS_KIND_DISCARDS, 0, adopted.stamp()),
             _ => (0, 0, Stamp::default()),
         };
-        let (absent, text) = (absent.try_into().unwrap_or(u32::MAX), failure::text(&loss.to_string()));
+        let absent = absent.try_into().unwrap_or(u32::MAX);
+        let text = failure::text(&loss.to_string());
         let loss = evensong_loss_t { kind, absent, stamp: convert::stamp(stamp), text: text.as_ptr() };
         // SAFETY: the program has supplied this callback for this context, and the loss outlives the call.
         match restricted(|| unsafe { callback(context.get(), &raw const loss) }) {

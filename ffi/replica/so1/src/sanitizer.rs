@@ -1,7 +1,7 @@
 //! Keeps ThreadSanitizer from reporting false races in a program that was compiled with it.
 //!
-//! The sanitizer sees neither Rust's locks nor its atomics, but it does see the library's calls of `malloc`, `memcpy` and
-//! `free`. So it would report races on the library's own memory, and on the state that the callbacks share.
+//! The sanitizer sees neither Rust's locks nor its atomics, but it does see the library's calls of `malloc`, `memcpy`
+//! and `free`. So it would report races on the library's own memory, and on the state that the callbacks share.
 //!
 //! This module therefore marks each point where a thread passes between the program and the library. Inside the
 //! library, the sanitizer ignores all accesses. And it learns that what one thread did before it entered the library

@@ -29,7 +29,8 @@ pub const EVENSONG_REPLICA_START_WITH_ALL: u32 = 1;
 pub const EVENSONG_REPLICA_START_WITH_MAJORITY: u32 = 2;
 /// If the group starts for the first time, it starts from this replica's initial state, and not from that of another
 /// member. Set it on the one node that has existing data. Give the other nodes a directory or
-/// `EVENSONG_REPLICA_START_WITH_ALL`, so that they do not start without it. It has no effect once the group has updates.
+/// `EVENSONG_REPLICA_START_WITH_ALL`, so that they do not start without it. It has no effect once the group has
+/// updates.
 pub const EVENSONG_REPLICA_INITIAL_STATE_COUNTS: u32 = 4;
 
 /// The replica has no directory.
@@ -219,8 +220,8 @@ pub type evensong_restore_fn_t =
 /// other replica. A replica that was cut off or silent may return with the same id. The callback runs at the same point
 /// of the order on all replicas, and has the rules and the return value of `evensong_apply_fn_t`.
 ///
-/// A replica that gets a snapshot skips the calls that the snapshot covers, even the one that left it out. So after each
-/// restore, a program must check which of its own locks the state still has.
+/// A replica that gets a snapshot skips the calls that the snapshot covers, even the one that left it out. So after
+/// each restore, a program must check which of its own locks the state still has.
 pub type evensong_members_fn_t = Option<
     unsafe extern "C" fn(
         context: *mut c_void,
@@ -322,12 +323,13 @@ pub struct evensong_election_options_t {
     pub loss: evensong_loss_fn_t,
     /// Optional.
     pub changed: evensong_changed_fn_t,
-    /// How long a call waits for each answer of a majority. The default is 2,000, and the limit 500 less than the lease.
+    /// How long a call waits for each answer of a majority. The default is 2,000, and the limit 500 less than the
+    /// lease.
     pub timeout_ms: u32,
     /// How long a leader may take from the end of one campaign to the next. The default is 10,000, and the minimum
     /// 2,000. Use the same lease for every candidate.
     pub lease_ms: u32,
-    /// NULL, or the path of a directory, as for a replica. With it, fencing tokens keep growing through a restart of all
-    /// candidates, whatever the clocks say. The first start then needs a candidate on every node.
+    /// NULL, or the path of a directory, as for a replica. With it, fencing tokens keep growing through a restart of
+    /// all candidates, whatever the clocks say. The first start then needs a candidate on every node.
     pub directory: *const c_char,
 }

@@ -289,8 +289,10 @@ mod tests {
 
     #[test]
     fn a_branch_includes_only_the_updates_before_its_branch_point() {
-        let (early, fork) = (view(&initial(), 1, 4, &[1]), view(&initial(), 1, 4, &[1, 2]));
-        let (late, branch) = (view(&fork, 1, 8, &[3]), view(&fork, 2, 4, &[4, 5, 6]));
+        let early = view(&initial(), 1, 4, &[1]);
+        let fork = view(&initial(), 1, 4, &[1, 2]);
+        let late = view(&fork, 1, 8, &[3]);
+        let branch = view(&fork, 2, 4, &[4, 5, 6]);
         let idle = view(&fork, 1, 8, &[]);
         assert_eq!(
             [&initial(), &early, &fork, &idle, &late].map(|it| branch.includes(it)),

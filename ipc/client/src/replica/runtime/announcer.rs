@@ -202,7 +202,8 @@ mod tests {
 
     #[test]
     fn waits_of_under_a_second_are_not_announced_however_many_there_are() {
-        let ((mut announcer, received), start) = (stuck(), Instant::now());
+        let (mut announcer, received) = stuck();
+        let start = Instant::now();
         for tick in 0..100 {
             let notice = if tick % 10 == 9 { None } else { Some(waiting("quorum")) };
             announcer.update(notice, start + tick * TICK);
@@ -212,7 +213,8 @@ mod tests {
 
     #[test]
     fn a_busy_thread_blocks_nothing_and_still_learns_that_the_wait_has_ended() {
-        let ((mut announcer, received), start) = (stuck(), Instant::now());
+        let (mut announcer, received) = stuck();
+        let start = Instant::now();
         for tick in 0..30 {
             announcer.update(Some(waiting("quorum")), start + tick * TICK);
         }
@@ -227,7 +229,8 @@ mod tests {
     #[test]
     fn a_thread_that_cannot_start_is_tried_again_later() {
         let fail: Spawn = |_, _| Err(std::io::ErrorKind::WouldBlock.into());
-        let (mut announcer, start) = (Announcer::new(&Daemon::at("/nowhere"), "replica:a", fail), Instant::now());
+        let mut announcer = Announcer::new(&Daemon::at("/nowhere"), "replica:a", fail);
+        let start = Instant::now();
         announcer.update(Some(waiting("quorum")), start);
         announcer.update(Some(waiting("quorum")), start + REPORTED_AFTER);
         announcer.spawn = |_, run| Ok(std::thread::spawn(run));

@@ -24,15 +24,15 @@ fn remove(world: &mut World, nodes: &[u32]) {
     world.settle();
 }
 
-/// Runs all processes for some rounds, and lets `edit` change or drop each message of theirs before it is ordered.
-fn pump_edited(world: &mut World, edit: impl Fn(Member, Frame<'_>) -> Option<Frame<'_>>) {
+/// Runs all processes for some rounds, and drops each message of theirs that `is_dropped` selects.
+fn pump_without(world: &mut World, is_dropped: impl Fn(Member, Frame<'_>) -> bool) {
     for member in Vec::from_iter(world.processes.keys().copied()).repeat(10) {
         world.run(member, usize::MAX, usize::MAX);
         for message in std::mem::take(&mut world.process(member).sent) {
-            let Some(frame) = edit(member, Frame::decode(&message).expect("a frame")) else { continue };
-            let mut edited = Vec::new();
-            frame.encode(&mut edited);
-            world.process(member).sent.push_back(edited);
+            if is_dropped(member, Frame::decode(&message).expect("a frame")) {
+                continue;
+            }
+            world.process(member).sent.push_back(message);
             world.order(member);
         }
     }
@@ -40,11 +40,13 @@ fn pump_edited(world: &mut World, edit: impl Fn(Member, Frame<'_>) -> Option<Fra
 
 #[test]
 fn after_any_change_of_the_nodes_an_update_survives_or_the_application_is_told() {
-    let (mut updates, mut without_rivals) = (0, 0);
+    let mut updates = 0;
+    let mut without_rivals = 0;
     for seed in seed_range() {
         println!("seed {seed}");
         let mut world = World::new(seed, 2 + seed as usize % 4);
-        (world.allows_loss, world.nodelists.hides_ids) = (true, seed % 3 == 0);
+        world.allows_loss = true;
+        world.nodelists.hides_ids = seed % 3 == 0;
         // Some histories have a few changes that the replicas can follow, and others a rapid series.
         let period = *world.dice.of(&[60, 200, 600]);
         for _ in 0..1500 {
@@ -128,7 +130,9 @@ fn two_halves_that_remove_each_other_are_both_told() {
 fn new_nodes_do_not_outvote_nodes_that_have_missed_the_reload() {
     let mut world = World::new(1, 3);
     world.split(&[1, 1, 2]);
-    [3, 4].into_iter().for_each(|node| world.add_node(node, 2));
+    for node in [3, 4] {
+        world.add_node(node, 2);
+    }
     world.reload(2);
     assert!(world.update(0) && !world.update(2));
     assert_eq!(world.readiness()[2], Err(Error::Unavailable(Wait::AbsentNodes(vec![0, 1]))));
@@ -139,7 +143,9 @@ fn new_nodes_do_not_outvote_nodes_that_have_missed_the_reload() {
 #[test]
 fn nodes_that_have_missed_a_reload_do_not_go_on_without_the_new_nodes() {
     let mut world = World::new(1, 3);
-    [3, 4].into_iter().for_each(|node| world.add_node(node, 2));
+    for node in [3, 4] {
+        world.add_node(node, 2);
+    }
     world.reload(2);
     assert!(world.update(2));
     world.split(&[1, 1, 2, 2, 2]);
@@ -164,10 +170,12 @@ fn nodes_that_have_missed_a_reload_wait_while_a_listed_node_can_restore_the_guar
 #[test]
 fn new_nodes_commit_nothing_before_a_majority_of_the_previous_ones_has_acknowledged_the_change() {
     let mut world = World::new(1, 3);
-    [3, 4].into_iter().for_each(|node| world.add_node(node, 2));
+    for node in [3, 4] {
+        world.add_node(node, 2);
+    }
     world.reload_all();
     world.submit(world.on(2), vec![9, 0, 0, 0], 9, None);
-    pump_edited(&mut world, |sender, frame| (sender.node >= 2 || !matches!(frame, Frame::Ack(_))).then_some(frame));
+    pump_without(&mut world, |sender, frame| sender.node < 2 && matches!(frame, Frame::Ack(_)));
     let behind = Wait::Replicas(vec![world.on(0), world.on(1)]);
     assert_eq!((world.succeeded.len(), &world.readiness()[2]), (0, &Err(Error::Unavailable(behind))));
 }
@@ -178,8 +186,12 @@ fn going_back_to_an_earlier_history_is_a_loss_if_the_nodes_of_the_later_one_are_
     world.allows_loss = true;
     world.split(&[1, 2, 1]);
     assert!(world.update(0));
-    [0, 2].into_iter().for_each(|node| world.unlist(node));
-    [3, 4].into_iter().for_each(|node| world.add_node(node, 1));
+    for node in [0, 2] {
+        world.unlist(node);
+    }
+    for node in [3, 4] {
+        world.add_node(node, 1);
+    }
     world.reload_all();
     world.settle();
     // Node 1 knows the later history, but misses its updates. It then gets its previous file back.
@@ -196,7 +208,9 @@ fn going_back_to_an_earlier_history_is_a_loss_if_the_nodes_of_the_later_one_are_
 fn a_single_node_grows_to_three_without_a_loss() {
     let mut world = World::new(1, 1);
     assert!(world.update(0));
-    [1, 2].into_iter().for_each(|node| world.add_node(node, 0));
+    for node in [1, 2] {
+        world.add_node(node, 0);
+    }
     world.reload_all();
     world.end(2);
     assert!(world.update(1));

@@ -50,7 +50,9 @@ impl World {
         let bytes = &process.current.state.bytes;
         if process.protocol.readiness().is_ok() {
             assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
-            (process.held, process.is_warned, process.has_recovered) = (bytes.clone(), false, true);
+            process.held = bytes.clone();
+            process.is_warned = false;
+            process.has_recovered = true;
         }
         if !self.allows_loss {
             assert!(bytes.starts_with(&self.applied) || self.applied.starts_with(bytes), "the replicas diverge");

@@ -18,20 +18,26 @@ fn durable(seed: u64, nodes: usize) -> World {
 }
 
 fn start_all(world: &mut World) {
-    (0..world.nodes() as u32).for_each(|node| world.start(node));
+    for node in 0..world.nodes() as u32 {
+        world.start(node);
+    }
     world.form_rings(vec![1; world.nodes()]);
 }
 
 /// Injects faults, cuts the power of all nodes, and lets a bare majority go on before the others return.
 fn play(mut world: World) -> World {
-    (0..STEPS).for_each(|_| world.step());
+    for _ in 0..STEPS {
+        world.step();
+    }
     let mut nodes = Vec::from_iter(0..world.nodes() as u32);
     world.cut_power(&nodes);
     nodes.retain(|node| world.hosts.is_intact(*node));
     while nodes.len() > world.nodes() / 2 + 1 {
         nodes.remove(world.dice.below(nodes.len()));
     }
-    nodes.iter().for_each(|node| world.start(*node));
+    for node in &nodes {
+        world.start(*node);
+    }
     world.form_rings(vec![1; world.nodes()]);
     world.end_faults();
     // No time passes here, so the majority waits for no timeout.
@@ -58,13 +64,16 @@ fn check_disk_space(world: &World) {
 
 #[test]
 fn no_power_failure_and_no_disk_fault_of_a_minority_loses_or_repeats_an_update() {
-    let (mut incidents, mut updates) = (BTreeMap::<Incident, usize>::new(), 0);
+    let mut incidents = BTreeMap::<Incident, usize>::new();
+    let mut updates = 0;
     for seed in seed_range() {
         println!("seed {seed}");
         let world = play(durable(seed, [3, 2, 3, 4, 5, 1, 3][seed as usize % 7]));
         check_disk_space(&world);
         updates += world.succeeded.len();
-        world.hosts.incidents.iter().for_each(|(incident, count)| *incidents.entry(*incident).or_default() += count);
+        for (incident, count) in &world.hosts.incidents {
+            *incidents.entry(*incident).or_default() += count;
+        }
     }
     println!("{updates} acknowledged updates, {incidents:?}");
     // Each kind of incident must have occurred at least once in ten seeds.
@@ -77,7 +86,9 @@ fn a_replica_stops_if_the_disk_changes_a_received_snapshot_before_the_state_has_
     assert!(world.update(0));
     world.end(1);
     let disk = world.hosts.disks[&1].clone();
-    disk.sizes().keys().for_each(|name| disk.delete(name));
+    for name in disk.sizes().keys() {
+        disk.delete(name);
+    }
     world.start(1);
     let receiver = world.on(1);
     let transfers = |world: &World| world.hosts.incidents.get(&Incident::Transfer).copied();
@@ -86,7 +97,9 @@ fn a_replica_stops_if_the_disk_changes_a_received_snapshot_before_the_state_has_
     while !world.has_unpacked(receiver) {
         for member in Vec::from_iter(world.processes.keys().copied()) {
             world.run(member, usize::MAX, usize::MAX);
-            (0..world.process(member).sent.len()).for_each(|_| world.order(member));
+            for _ in 0..world.process(member).sent.len() {
+                world.order(member);
+            }
             world.finish_disk_work(member);
         }
     }
@@ -133,7 +146,9 @@ fn after_any_loss_of_directories_an_update_survives_or_the_application_is_told()
         let directories = [Directories::All, Directories::Some][seed as usize % 2];
         let mut world = World::started(seed, 2 + seed as usize / 2 % 4, directories);
         world.allows_loss = true;
-        (0..STEPS).for_each(|_| world.step());
+        for _ in 0..STEPS {
+            world.step();
+        }
         start_all(&mut world);
         finish(&mut world);
     }
@@ -144,7 +159,9 @@ fn a_group_with_only_some_directories_keeps_the_guarantee_of_memory() {
     for seed in seed_range() {
         println!("seed {seed}");
         let mut world = World::started(seed, 3 + seed as usize % 3, Directories::Some);
-        (0..STEPS).for_each(|_| world.step());
+        for _ in 0..STEPS {
+            world.step();
+        }
         start_all(&mut world);
         finish(&mut world);
         assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
@@ -224,7 +241,9 @@ fn a_replica_that_returns_gets_the_missed_updates_while_the_log_has_them_and_els
     for (rounds, expected) in [(1, Incident::CatchUp), (40, Incident::Transfer)] {
         let mut world = durable(1, 3);
         world.cut_power(&[2]);
-        (0..rounds).for_each(|_| assert!(world.update(0)));
+        for _ in 0..rounds {
+            assert!(world.update(0));
+        }
         world.hosts.incidents.clear();
         world.start(2);
         finish(&mut world);
@@ -274,7 +293,9 @@ fn a_view_that_only_one_node_has_entered_cannot_outrank_a_later_one() {
     for node in [1, 2] {
         world.process(world.on(node)).is_stopped = true;
     }
-    (100..120).for_each(|value: u32| world.submit(world.on(0), value.to_le_bytes().to_vec(), value, None));
+    for value in 100..120_u32 {
+        world.submit(world.on(0), value.to_le_bytes().to_vec(), value, None);
+    }
     world.pump();
     world.cut_power(&[0, 1, 2]);
     world.start(1);

@@ -72,7 +72,9 @@ impl Inode {
     }
 
     fn sync(&mut self) {
-        self.dirty.drain(..).for_each(|change| change.apply(&mut self.synced));
+        for change in self.dirty.drain(..) {
+            change.apply(&mut self.synced);
+        }
     }
 
     /// Writes some of the changes, or parts of them, and forgets the rest.
@@ -81,7 +83,10 @@ impl Inode {
             match (dice.below(3), change) {
                 (0, _) => {}
                 (1, Change::Write(offset, bytes)) => {
-                    for (number, sector) in bytes.chunks(SECTOR).enumerate().filter(|_| dice.below(3) > 0) {
+                    for (number, sector) in bytes.chunks(SECTOR).enumerate() {
+                        if dice.below(3) == 0 {
+                            continue;
+                        }
                         Change::Write(offset + number * SECTOR, sector.to_vec()).apply(&mut self.synced);
                     }
                 }
@@ -118,7 +123,9 @@ impl Platter {
 }
 
 fn relink(names: &mut BTreeMap<String, usize>, (old, new): Link) {
-    old.map(|old| names.remove(&old));
+    if let Some(old) = old {
+        names.remove(&old);
+    }
     names.extend(new);
 }
 
@@ -140,7 +147,11 @@ impl Disk {
 
     pub fn cut_power(&self) {
         let Platter { dice, inodes, names, synced_names, links, .. } = &mut *self.0.lock();
-        links.drain(..).filter(|_| dice.below(2) == 0).for_each(|link| relink(synced_names, link));
+        for link in links.drain(..) {
+            if dice.below(2) == 0 {
+                relink(synced_names, link);
+            }
+        }
         names.clone_from(synced_names);
         for inode in names.values() {
             let inode = &mut inodes[*inode];
@@ -152,7 +163,9 @@ impl Disk {
     /// Writes the whole cache back, as the kernel does after a while.
     pub fn write_back(&self) {
         let platter = &mut *self.0.lock();
-        platter.inodes.iter_mut().for_each(Inode::sync);
+        for inode in platter.inodes.iter_mut() {
+            inode.sync();
+        }
         platter.sync_names();
     }
 
@@ -183,9 +196,17 @@ impl Disk {
         let Some((name, size)) = files.get(dice.below(files.len().max(1))) else { return };
         let at = dice.below(*size);
         match dice.below(4) {
-            0 => self.edit(name, |bytes| bytes.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 4)),
+            0 => self.edit(name, |bytes| {
+                if let Some(byte) = bytes.get_mut(at) {
+                    *byte ^= 4;
+                }
+            }),
             1 => self.edit(name, |bytes| bytes.truncate(at)),
-            2 => self.edit(name, |bytes| bytes.iter_mut().skip(at).take(8 * SECTOR).for_each(|byte| *byte = 0)),
+            2 => self.edit(name, |bytes| {
+                for byte in bytes.iter_mut().skip(at).take(8 * SECTOR) {
+                    *byte = 0;
+                }
+            }),
             _ => self.delete(name),
         }
     }

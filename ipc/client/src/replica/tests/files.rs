@@ -16,7 +16,9 @@ const OWNER: Owner<'_> = Owner { group: "test", node: 0 };
 /// The disk of a single node after twelve updates.
 fn used_disk() -> Disk {
     let mut world = World::started(1, 1, Directories::All);
-    (0..3).for_each(|_| assert!(world.update(0)));
+    for _ in 0..3 {
+        assert!(world.update(0));
+    }
     world.hosts.disks[&0].write_back();
     world.hosts.disks[&0].clone()
 }
@@ -65,7 +67,8 @@ fn any_changed_byte_and_any_shortened_or_missing_file_is_harmless_or_reported_an
                 _ if fault < 2 * size => disk.edit(&name, |bytes| bytes.truncate(fault - size)),
                 _ => disk.delete(&name),
             }
-            let (before, opened) = (disk.sizes(), open(&disk));
+            let before = disk.sizes();
+            let opened = open(&disk);
             if opened.found == Found::Intact {
                 assert_eq!(updates_in(opened), 12, "{name}, fault {fault}");
                 continue;

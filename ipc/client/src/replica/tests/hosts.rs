@@ -66,7 +66,9 @@ impl Hosts {
 
     pub fn end_faults(&mut self) {
         self.slow.clear();
-        self.disks.values().for_each(|disk| disk.fail_after(None));
+        for disk in self.disks.values() {
+            disk.fail_after(None);
+        }
     }
 
     /// Whether a node is certain to find its state at its next start.
@@ -116,7 +118,8 @@ impl DiskWork {
     }
 
     fn perform(&mut self) {
-        if let Some(job) = self.jobs.pop_front().filter(|_| !self.has_failed()) {
+        let Some(job) = self.jobs.pop_front() else { return };
+        if !self.has_failed() {
             self.results.push_back(self.runner.perform(job));
         }
     }
@@ -133,10 +136,13 @@ impl World {
             }
             Directories::Some | Directories::All => {}
         }
-        let (seed, omitted) = (self.dice.below(usize::MAX) as u64, self.hosts.omitted);
+        let seed = self.dice.below(usize::MAX) as u64;
+        let omitted = self.hosts.omitted;
         let disk = self.hosts.disks.entry(node).or_insert_with(|| Disk::new(seed, omitted)).clone();
         let opened = loop {
-            disk.fail_after(Some(self.dice.below(12)).filter(|_| self.dice.below(4) == 0));
+            let changes = self.dice.below(12);
+            let must_fail = self.dice.below(4) == 0;
+            disk.fail_after(if must_fail { Some(changes) } else { None });
             let salt = self.dice.below(usize::MAX) as u64;
             match disk::open(Arc::new(disk.clone()), Owner { group: "test", node }, salt, LIMITS) {
                 Ok(opened) => break opened,
@@ -223,8 +229,12 @@ impl World {
             return false;
         };
         if !self.hosts.slow.contains(&member.node) {
-            (0..disk.batches.len()).for_each(|_| disk.append());
-            (0..disk.jobs.len()).for_each(|_| disk.perform());
+            for _ in 0..disk.batches.len() {
+                disk.append();
+            }
+            for _ in 0..disk.jobs.len() {
+                disk.perform();
+            }
         }
         !disk.results.is_empty() || disk.snapshot.is_some()
     }
@@ -246,7 +256,9 @@ impl World {
     pub fn cut_power(&mut self, nodes: &[u32]) {
         for node in nodes {
             self.end(*node);
-            self.hosts.disks.get(node).into_iter().for_each(Disk::cut_power);
+            if let Some(disk) = self.hosts.disks.get(node) {
+                disk.cut_power();
+            }
         }
         self.hosts.count(Incident::PowerFailure);
     }

@@ -28,7 +28,8 @@ fn pass(world: &mut World, time: Duration) {
 }
 
 fn request(world: &mut World, node: u32, request: LeaseRequest) {
-    let (member, now) = (world.on(node), world.now);
+    let member = world.on(node);
+    let now = world.now;
     world.process(member).protocol.request_lease(request, now);
 }
 
@@ -39,7 +40,8 @@ fn members(world: &World) -> Vec<ReplicaId> {
 #[test]
 fn a_replica_departs_once_when_its_lease_ends_and_keeps_its_state() {
     let mut world = leased();
-    let (before, restores) = (members(&world), world.processes[&world.on(0)].current.restores);
+    let before = members(&world);
+    let restores = world.processes[&world.on(0)].current.restores;
     for _ in 0..3 {
         request(&mut world, 0, LeaseRequest::Renew);
         pass(&mut world, LEASE - TICK);
@@ -55,7 +57,8 @@ fn a_replica_departs_once_when_its_lease_ends_and_keeps_its_state() {
 #[test]
 fn a_stopped_replica_is_left_out_after_a_lease_and_the_report_timeout() {
     let mut world = leased();
-    let (before, stopped) = (members(&world), world.on(0));
+    let before = members(&world);
+    let stopped = world.on(0);
     world.process(stopped).is_stopped = true;
     world.submit(world.on(2), vec![99, 0, 0, 0], 99, None);
     for (time, expected) in
@@ -70,7 +73,8 @@ fn a_stopped_replica_is_left_out_after_a_lease_and_the_report_timeout() {
 #[test]
 fn no_update_outlives_the_lease_under_which_it_was_submitted() {
     let mut world = leased();
-    let (member, applied) = (world.on(0), world.applied.len());
+    let member = world.on(0);
+    let applied = world.applied.len();
     world.submit(member, vec![99, 0, 0, 0], 99, None);
     // The daemon accepts no message until the lease has ended.
     world.now += LEASE;

@@ -48,7 +48,9 @@ fn the_newest_saved_copy_wins_in_any_order() {
             world.save(world.on(node));
         }
         let newest = world.processes[&world.on(2)].current.state.bytes.clone();
-        (0..3).for_each(|node| world.end(node));
+        for node in 0..3 {
+            world.end(node);
+        }
         for node in order {
             world.start(node);
             world.settle();
@@ -76,7 +78,9 @@ fn restarted_replicas_wait_for_a_stopped_one_that_has_the_state() {
     let (mut world, written) = written();
     let stopped = world.on(2);
     world.process(stopped).is_stopped = true;
-    [0, 1].into_iter().for_each(|node| world.restart(node));
+    for node in [0, 1] {
+        world.restart(node);
+    }
     world.settle();
     assert_eq!(world.readiness()[0], Err(Error::Unavailable(Wait::Replicas(vec![stopped]))));
     world.process(stopped).is_stopped = false;
@@ -88,7 +92,9 @@ fn restarted_replicas_wait_for_a_stopped_one_that_has_the_state() {
 fn the_later_history_wins_whatever_its_ring_numbers_and_the_other_side_is_told() {
     let (mut world, written) = written();
     // Raise the ring sequence number well above that with which the wiped nodes start again.
-    (0..10).for_each(|_| world.split(&[1; 3]));
+    for _ in 0..10 {
+        world.split(&[1; 3]);
+    }
     world.split(&[2, 1, 1]);
     world.wipe(&[1, 2]);
     assert!(world.update(1));
@@ -104,7 +110,9 @@ fn a_survivor_that_is_merely_behind_is_not_told_that_it_discards_updates() {
     world.split(&[1, 1, 2]);
     assert!(world.update(0));
     world.save(world.on(0));
-    [0, 1].into_iter().for_each(|node| world.restart(node));
+    for node in [0, 1] {
+        world.restart(node);
+    }
     assert!(world.update(0));
     world.split(&[1; 3]);
     assert!(world.histories().len() == 1 && discarders(&world).is_empty());
@@ -113,10 +121,16 @@ fn a_survivor_that_is_merely_behind_is_not_told_that_it_discards_updates() {
 #[test]
 fn a_new_history_is_distinct_from_an_earlier_one_whose_start_only_one_replica_saw() {
     let (mut world, written) = written();
-    [1, 2].into_iter().for_each(|node| world.restart(node));
+    for node in [1, 2] {
+        world.restart(node);
+    }
     let all = [0, 1, 2].map(|node| world.on(node));
-    all.iter().for_each(|member| world.run(*member, usize::MAX, usize::MAX));
-    all[1..].iter().for_each(|member| world.order(*member));
+    for member in &all {
+        world.run(*member, usize::MAX, usize::MAX);
+    }
+    for member in all[1..].iter() {
+        world.order(*member);
+    }
     // The ring breaks, so the report and the acknowledgement of node 0, which has kept its state, reach only node 0.
     for _ in 0..3 {
         for message in std::mem::take(&mut world.process(all[0]).sent) {
@@ -136,7 +150,9 @@ fn stamps_grow_when_a_stale_copy_from_a_node_with_a_fast_clock_is_adopted() {
     world.split(&[1, 1, 2]);
     assert!(world.update(0));
     let before = stamp(&world, 0);
-    [0, 1].into_iter().for_each(|node| world.restart(node));
+    for node in [0, 1] {
+        world.restart(node);
+    }
     world.settle();
     world.split(&[1; 3]);
     assert!(world.update(2) && stamp(&world, 2) > before);
@@ -145,14 +161,20 @@ fn stamps_grow_when_a_stale_copy_from_a_node_with_a_fast_clock_is_adopted() {
 #[test]
 fn a_state_that_has_panicked_halfway_is_not_saved_with_the_previous_version() {
     let (mut world, written) = written();
-    (0..3).for_each(|node| world.save(world.on(node)));
+    for node in 0..3 {
+        world.save(world.on(node));
+    }
     let victim = world.on(0);
     world.process(victim).panics_in = Some(Callback::Execute);
     world.submit(world.on(1), vec![9, 0, 0, 0], 9, None);
     world.pump();
     assert_eq!(world.panics, [Callback::Execute].into());
-    (0..3).for_each(|node| world.end(node));
-    (0..3).for_each(|node| world.start(node));
+    for node in 0..3 {
+        world.end(node);
+    }
+    for node in 0..3 {
+        world.start(node);
+    }
     world.settle();
     let digests = BTreeSet::from_iter(world.processes.values().map(|process| process.current.state.digest));
     assert_eq!((world.histories(), digests.len()), ([&written[..]].into(), 1));

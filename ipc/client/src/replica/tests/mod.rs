@@ -45,10 +45,14 @@ fn play(seed: u64, allows_loss: bool) -> World {
     println!("seed {seed}");
     let mut world = World::new(seed, 2 + seed as usize % 4);
     world.allows_loss = allows_loss;
-    (0..2000).for_each(|_| world.step());
+    for _ in 0..2000 {
+        world.step();
+    }
     // One process is stopped during the last change of the ring, and all others run.
     let sleeper = world.any();
-    world.processes.iter_mut().for_each(|(member, process)| process.is_stopped = *member == sleeper);
+    for (member, process) in world.processes.iter_mut() {
+        process.is_stopped = *member == sleeper;
+    }
     world.repartition(1);
     world.settle();
     world
@@ -56,12 +60,16 @@ fn play(seed: u64, allows_loss: bool) -> World {
 
 /// Lets the stopped processes continue, and checks that all agree. Returns the values of the applied updates.
 fn finish(world: &mut World) -> BTreeSet<u32> {
-    world.processes.values_mut().for_each(|process| process.is_stopped = false);
+    for process in world.processes.values_mut() {
+        process.is_stopped = false;
+    }
     world.settle();
     assert!(world.readiness().iter().all(Result::is_ok), "{:?}", world.readiness());
     assert!(world.processes.keys().all(|member| world.open_calls[member] == 0), "a call has no result");
     let [history] = Vec::from_iter(world.histories())[..] else { panic!("the replicas differ") };
-    world.processes.keys().for_each(|member| world.check_survival(*member, world.succeeded.len()));
+    for member in world.processes.keys() {
+        world.check_survival(*member, world.succeeded.len());
+    }
     let values = BTreeSet::from_iter(history.as_chunks().0.iter().map(|bytes| u32::from_le_bytes(*bytes)));
     // Each update has 4 bytes and a unique value. None may be applied twice, or after its call was refused.
     assert!(4 * values.len() == history.len() && values.is_disjoint(&world.refused));
@@ -70,7 +78,10 @@ fn finish(world: &mut World) -> BTreeSet<u32> {
 
 #[test]
 fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest() {
-    let (mut updates, mut unknown, mut refused, mut beside_stopped) = (0, 0, 0, 0);
+    let mut updates = 0;
+    let mut unknown = 0;
+    let mut refused = 0;
+    let mut beside_stopped = 0;
     for seed in seed_range() {
         let mut world = play(seed, false);
         let stopped =
@@ -83,7 +94,8 @@ fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest(
         }
         updates += finish(&mut world).len();
         assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
-        (unknown, refused) = (unknown + world.unknown, refused + world.refused.len());
+        unknown += world.unknown;
+        refused += world.refused.len();
     }
     // Each case must have occurred more than once per seed on average. For `beside_stopped`, which counts the seeds in
     // which updates succeeded while a process was stopped, more than one seed in five is enough.
@@ -93,11 +105,14 @@ fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest(
 
 #[test]
 fn after_any_restart_or_panic_an_update_survives_or_the_application_is_told() {
-    let (mut counts, mut panics) = ([0; 3], BTreeSet::new());
+    let mut counts = [0; 3];
+    let mut panics = BTreeSet::new();
     for seed in seed_range() {
         let mut world = play(seed, true);
         let vacant = (0..world.nodes() as u32).filter(|node| world.processes.keys().all(|it| it.node != *node));
-        Vec::from_iter(vacant).into_iter().for_each(|node| world.start(node));
+        for node in Vec::from_iter(vacant) {
+            world.start(node);
+        }
         finish(&mut world);
         panics.append(&mut world.panics);
         for (_, loss) in &world.losses {
@@ -132,11 +147,14 @@ fn donors_whose_snapshots_outlast_a_change_of_the_group_do_not_abort_each_other_
     for (nodes, seconds) in [(3, 2), (3, 30), (5, 7), (3, 100)] {
         let mut world = World::new(1, nodes);
         world.restart(nodes as u32 - 1);
-        let (start, mut busy_until) = (world.now, BTreeMap::new());
+        let start = world.now;
+        let mut busy_until = BTreeMap::new();
         for tick in 0.. {
             for member in Vec::from_iter(world.processes.keys().copied()).repeat(4) {
                 if busy_until.get(&member).is_none_or(|until| *until <= world.now) {
-                    (0..world.process(member).sent.len()).for_each(|_| world.order(member));
+                    for _ in 0..world.process(member).sent.len() {
+                        world.order(member);
+                    }
                     let before = SNAPSHOTS.get();
                     world.run(member, usize::MAX, usize::MAX);
                     busy_until
@@ -177,15 +195,21 @@ fn entries_after_a_gap_do_not_outrank_a_committed_update() {
         for message in std::mem::take(&mut world.process(sender).sent) {
             world.deliver(members, &Delivery::Message(sender, message));
         }
-        members.iter().for_each(|member| world.run(*member, usize::MAX, usize::MAX));
+        for member in members {
+            world.run(*member, usize::MAX, usize::MAX);
+        }
     };
-    (1..=3).for_each(|value| submit(&mut world, second, value));
+    for value in 1..=3 {
+        submit(&mut world, second, value);
+    }
     submit(&mut world, third, 4);
     order(&mut world, third, &[first, second, third]);
     // The second replica misses update 5. It then receives its own three updates, and its own acknowledgement of update
     // 4.
     submit(&mut world, third, 5);
-    [third, first].repeat(3).into_iter().for_each(|sender| order(&mut world, sender, &[first, third]));
+    for sender in [third, first].repeat(3) {
+        order(&mut world, sender, &[first, third]);
+    }
     order(&mut world, second, &[second]);
     assert_eq!(world.succeeded.len(), 2);
     world.split(&[1, 1, 2]);
@@ -253,7 +277,8 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
     // Builds the report of a replica that took over a 0.3.0 state at index `from`, entered a view with this history and
     // ring, and then applied `updates` updates.
     let report = |from: u64, history: u64, ring: u64, updates: u64| {
-        let (mut version, epoch) = (Version::at(rank(0, from).position), Epoch { ring, count: 1 });
+        let mut version = Version::at(rank(0, from).position);
+        let epoch = Epoch { ring, count: 1 };
         version.position = version.position.after(history);
         version.enter(history, epoch);
         for id in 0..updates {
@@ -264,7 +289,8 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
         Report { last_history: history, version, ..report(rank, None) }
     };
     for updates in [0, 1] {
-        let ([first, second], stale) = ([1, 2].map(|node| Member { node, pid: 1 }), report(5, 100, 8, 2));
+        let [first, second] = [1, 2].map(|node| Member { node, pid: 1 });
+        let stale = report(5, 100, 8, 2);
         let reports = Reports::from([(first, stale.clone()), (second, report(20, 200, 16, updates))]);
         let cluster = Cluster { members: vec![first, second], ring: 20, ..Cluster::default() };
         let view = View::form(&reports, &cluster).expect("a majority");
@@ -290,7 +316,8 @@ fn a_request_during_a_transfer_whose_start_was_missed_is_repeated() {
 #[test]
 fn updates_that_time_out_do_not_fill_the_log() {
     let mut world = World::new(1, 2);
-    let (member, mut sent) = (world.on(0), 0);
+    let member = world.on(0);
+    let mut sent = 0;
     for value in 0..100 {
         world.submit(member, vec![0; 1 << 20], value, Some(world.now));
         // The other replica does not run, so nothing is committed.

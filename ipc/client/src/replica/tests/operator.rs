@@ -25,7 +25,9 @@ pub struct Nodelists {
 impl Nodelists {
     pub fn new(nodes: usize) -> Nodelists {
         let latest = Nodelist::from_iter(0..nodes as u32);
-        let (active, in_use, all) = (vec![Some(latest.clone()); nodes], vec![latest.clone()], [latest.clone()].into());
+        let active = vec![Some(latest.clone()); nodes];
+        let in_use = vec![latest.clone()];
+        let all = [latest.clone()].into();
         Nodelists { latest, active, in_use, all, hides_ids: false }
     }
 
@@ -67,7 +69,8 @@ impl World {
     /// Lists a node in the operator's file, and starts its daemon and a replica in the partition of node `beside`.
     pub fn add_node(&mut self, node: u32, beside: u32) {
         self.nodelists.edit(|list| list.insert(node));
-        let (latest, active) = (self.nodelists.latest.clone(), &mut self.nodelists.active);
+        let latest = self.nodelists.latest.clone();
+        let active = &mut self.nodelists.active;
         active.resize(active.len().max(node as usize + 1), None);
         active[node as usize] = Some(latest);
         self.connect(node, beside);
@@ -97,7 +100,9 @@ impl World {
     }
 
     pub fn reload_all(&mut self) {
-        (0..self.nodes() as u32).for_each(|node| self.reload(node));
+        for node in 0..self.nodes() as u32 {
+            self.reload(node);
+        }
     }
 
     /// Reloads one node, on about one call in `period`.
@@ -140,7 +145,9 @@ impl World {
             }
         }
         self.reload_all();
-        self.processes.values_mut().for_each(|process| process.is_stopped = false);
+        for process in self.processes.values_mut() {
+            process.is_stopped = false;
+        }
         self.split(&vec![1; self.nodes()]);
         self.nodelists.in_use = vec![self.nodelists.latest.clone()];
     }

@@ -89,8 +89,10 @@ fn intervene(world: &mut World, extra: Extra) {
                 protocol.stop_waiting(&absent);
             }
         }
-        Extra::NodeChanges if world.dice.below(6) == 0 => world.change_one_node(1, true),
-        Extra::NodeChanges => world.reload(member.node),
+        Extra::NodeChanges => match world.dice.below(6) {
+            0 => world.change_one_node(1, true),
+            _ => world.reload(member.node),
+        },
         Extra::Leases => {
             let request = *world.dice.of(&[LeaseRequest::Renew, LeaseRequest::End]);
             let now = world.now;

@@ -77,7 +77,9 @@ impl Process {
                 self.ring_size = size;
                 let (nodes, listed) = self.configuration(hides_ids);
                 self.protocol.on_change(|cluster| {
-                    (cluster.ring, cluster.nodes, cluster.listed) = (ring, nodes, listed);
+                    cluster.ring = ring;
+                    cluster.nodes = nodes;
+                    cluster.listed = listed;
                     cluster.is_transitional = false;
                 })
             }
@@ -151,7 +153,9 @@ impl World {
     }
 
     pub fn start_for_the_first_time(&mut self) {
-        (0..self.nodes()).for_each(|node| self.start(node as u32));
+        for node in 0..self.nodes() {
+            self.start(node as u32);
+        }
         // The first start reports `Loss::StartsEmpty`, which is expected and not recorded.
         self.allows_loss = true;
         self.settle();
@@ -247,7 +251,8 @@ impl World {
             return;
         }
         self.counter += 1;
-        let (member, (loss_sender, losses)) = (Member { node, pid: self.counter }, mpsc::channel());
+        let member = Member { node, pid: self.counter };
+        let (loss_sender, losses) = mpsc::channel();
         let options = ReplicaOptions::new(move |loss| {
             loss_sender.send(loss.clone()).expect("the process has the receiver");
             Callback::OnLoss.may_panic();
@@ -332,7 +337,8 @@ impl World {
         let part = self.parts.iter().max().expect("nodes") + 1;
         for node in nodes {
             self.end(*node);
-            (self.parts[*node as usize], self.numbers[*node as usize]) = (part, 4);
+            self.parts[*node as usize] = part;
+            self.numbers[*node as usize] = 4;
             self.start(*node);
         }
     }
@@ -351,11 +357,11 @@ impl World {
         let mut last = Vec::new();
         for _ in 0..self.dice.below(12) {
             let sender = self.any();
-            match self.dice.below(12) == 0 && self.crash(sender) {
-                true => last.push((sender, Delivery::Left(sender))),
-                false => {
-                    last.extend(self.process(sender).sent.pop_front().map(|it| (sender, Delivery::Message(sender, it))))
-                }
+            let has_crashed = if self.dice.below(12) == 0 { self.crash(sender) } else { false };
+            if has_crashed {
+                last.push((sender, Delivery::Left(sender)));
+            } else if let Some(message) = self.process(sender).sent.pop_front() {
+                last.push((sender, Delivery::Message(sender, message)));
             }
         }
         let next = Vec::from_iter(self.parts.iter().map(|_| self.dice.below(count) as u64));
@@ -381,7 +387,9 @@ impl World {
     pub fn isolate(&mut self, deaf: Member) {
         let part = self.part(deaf);
         let others = Vec::from_iter(self.members(part).into_iter().filter(|member| *member != deaf));
-        (0..self.dice.below(12)).for_each(|_| self.call(deaf));
+        for _ in 0..self.dice.below(12) {
+            self.call(deaf);
+        }
         self.run(deaf, usize::MAX, usize::MAX);
         if !self.processes.contains_key(&deaf) {
             return;
@@ -391,14 +399,20 @@ impl World {
         self.parts = parts.clone();
         for member in others.repeat(self.dice.below(6)) {
             if self.processes.contains_key(&member) {
-                (0..self.dice.below(2)).for_each(|_| self.call(member));
-                (0..self.process(member).sent.len()).for_each(|_| self.order(member));
+                for _ in 0..self.dice.below(2) {
+                    self.call(member);
+                }
+                for _ in 0..self.process(member).sent.len() {
+                    self.order(member);
+                }
                 self.finish_disk_work(member);
                 self.run(member, usize::MAX, usize::MAX);
             }
         }
         self.deliver_transitional(&[deaf]);
-        (0..self.process(deaf).sent.len()).for_each(|_| self.order(deaf));
+        for _ in 0..self.process(deaf).sent.len() {
+            self.order(deaf);
+        }
         self.form_rings(parts);
     }
 
@@ -416,7 +430,9 @@ impl World {
         for part in BTreeSet::from_iter(self.parts.clone()) {
             let nodes = Vec::from_iter((0..self.nodes()).filter(|node| self.parts[*node] == part));
             let number = nodes.iter().map(|node| self.numbers[*node]).max().expect("a node") + 4;
-            nodes.iter().for_each(|node| self.numbers[*node] = number);
+            for node in &nodes {
+                self.numbers[*node] = number;
+            }
             self.announce(part);
             self.deliver(&self.members(part), &self.ring(nodes[0] as u32));
         }
@@ -447,12 +463,13 @@ impl World {
 
     fn call(&mut self, member: Member) {
         self.counter += 1;
-        let deadline = self.now.checked_add(Duration::from_secs(5)).filter(|_| self.dice.below(4) == 0);
+        let deadline = if self.dice.below(4) == 0 { Some(self.now + Duration::from_secs(5)) } else { None };
         if self.dice.below(5) > 0 {
             return self.submit(member, self.counter.to_le_bytes().to_vec(), self.counter, deadline);
         }
         *self.open_calls.entry(member).or_default() += 1;
-        let (call, now) = (Call::Read(self.succeeded.len()), self.now);
+        let call = Call::Read(self.succeeded.len());
+        let now = self.now;
         self.process(member).protocol.submit(None, deadline, call, now);
     }
 
@@ -473,10 +490,12 @@ impl World {
         if self.process(member).is_stopped {
             return;
         }
-        let planned = self.processes[&member].panics_in.filter(|_| self.may_crash(member));
+        let planned = if self.may_crash(member) { self.processes[&member].panics_in } else { None };
         PANICS_IN.set(planned);
         let result = self.serve(member, events, space);
-        let panicked = planned.filter(|_| PANICS_IN.take().is_none());
+        // A panic clears the plan.
+        let unused = PANICS_IN.take();
+        let panicked = if unused.is_none() { planned } else { None };
         let reason = |callback| match callback {
             Callback::OnLoss => Error::Stopped("its loss handler has panicked"),
             _ => Error::Stopped("its state has panicked"),
@@ -495,7 +514,8 @@ impl World {
     }
 
     fn serve(&mut self, member: Member, events: usize, mut space: usize) -> Result<()> {
-        let (now, hides_ids) = (self.now, self.nodelists.hides_ids);
+        let now = self.now;
+        let hides_ids = self.nodelists.hides_ids;
         self.take_disk_results(member)?;
         for _ in 0..events {
             let process = self.process(member);
@@ -517,7 +537,9 @@ impl World {
         if let Err(error) = advanced {
             // The updates before the panic have succeeded. A read finds no state to return.
             ended.retain(|(call, _)| matches!(call, Call::Update { .. }));
-            ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
+            for (call, outcome) in ended {
+                self.check_call(member, call, outcome);
+            }
             return Err(error);
         }
         let send = |frame: &[u8]| {
@@ -536,7 +558,9 @@ impl World {
         if !is_saving {
             self.check_state(member);
         }
-        ended.into_iter().for_each(|(call, outcome)| self.check_call(member, call, outcome));
+        for (call, outcome) in ended {
+            self.check_call(member, call, outcome);
+        }
         self.give_disk_work(member)
     }
 
@@ -549,7 +573,9 @@ impl World {
                 // If the process has ended, the others have an event to receive.
                 let sent = self.processes.get(&member).map(|process| process.sent.len());
                 is_busy |= sent != Some(0);
-                (0..sent.unwrap_or(0)).for_each(|_| self.order(member));
+                for _ in 0..sent.unwrap_or(0) {
+                    self.order(member);
+                }
                 is_busy |= sent.is_some() && self.finish_disk_work(member);
             }
         }
@@ -557,7 +583,9 @@ impl World {
 
     /// Ends the faults of the applications and the disks.
     pub fn end_faults(&mut self) {
-        self.processes.values_mut().for_each(|process| process.panics_in = None);
+        for process in self.processes.values_mut() {
+            process.panics_in = None;
+        }
         TRANSFERS_FAIL.set(false);
         self.hosts.end_faults();
     }
@@ -574,7 +602,8 @@ impl World {
     }
 
     pub fn step(&mut self) {
-        let (member, node) = (self.any(), self.dice.below(self.parts.len()) as u32);
+        let member = self.any();
+        let node = self.dice.below(self.parts.len()) as u32;
         self.now += Duration::from_millis(20);
         if self.hosts.directories != Directories::None && self.step_host(member) {
             return;
@@ -609,7 +638,8 @@ impl World {
             62..=160 => self.call(member),
             161..=500 => self.order(member),
             _ => {
-                let (events, space) = (self.dice.below(12), self.dice.below(5));
+                let events = self.dice.below(12);
+                let space = self.dice.below(5);
                 self.run(member, events, space);
             }
         }
@@ -621,7 +651,11 @@ impl World {
         let nodes = Vec::from_iter((0..self.nodes() as u32).filter(|node| *node != spared));
         match self.dice.below(2) {
             0 => self.wipe(&nodes),
-            _ => nodes.into_iter().for_each(|node| self.restart(node)),
+            _ => {
+                for node in nodes {
+                    self.restart(node);
+                }
+            }
         }
     }
 
