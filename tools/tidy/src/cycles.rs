@@ -1,11 +1,11 @@
-//! Forbids import cycles between sibling modules of the daemon, at every level. Tests are exempt.
+//! Forbids import cycles between sibling modules of the daemon and of the replica, at every level. Tests are exempt.
 //!
 //! A module's imports include those of its submodules. An item that a parent re-exports counts for the module that
 //! defines it. The parent's own items belong to no sibling, so all of them may use those.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::modules::module_of;
+use crate::modules::{module_of, CLIENT};
 use crate::references::References;
 
 /// The most re-exports that are followed for one path. The limit ends the search for an import like `use a::a`.
@@ -18,12 +18,23 @@ type Graph<'a> = BTreeMap<Path, BTreeMap<Path, &'a str>>;
 
 /// One problem for each import that is part of a cycle. `texts` are the names and contents of all files.
 pub fn check(texts: &[(String, String)]) -> Vec<String> {
-    let files = daemon_files(texts);
+    let mut problems = check_below("daemon", &[], texts);
+    problems.extend(check_below(CLIENT, &["replica"], texts));
+    problems
+}
+
+/// The cycles among the modules inside `parent`, in the crate with the directory `package`.
+fn check_below(package: &str, parent: &[&str], texts: &[(String, String)]) -> Vec<String> {
+    let files = files_of(package, texts);
     let names = Names::of(&files);
     let mut graph = Graph::new();
     for file in &files {
         for path in file.references.paths.iter().chain(&file.references.relative_paths) {
             let Some((from, to)) = siblings(&file.module, &names.module_of(path)) else { continue };
+            let is_inside = from.len() > parent.len() && from.iter().take(parent.len()).eq(parent);
+            if !is_inside {
+                continue;
+            }
             graph.entry(from).or_default().entry(to).or_insert(file.name);
         }
     }
@@ -45,10 +56,13 @@ struct File<'a> {
     references: References,
 }
 
-fn daemon_files(texts: &[(String, String)]) -> Vec<File<'_>> {
+fn files_of<'a>(package: &str, texts: &'a [(String, String)]) -> Vec<File<'a>> {
     let mut files = Vec::new();
     for (name, text) in texts {
-        let Some(("daemon", module)) = module_of(name) else { continue };
+        let Some((owner, module)) = module_of(name) else { continue };
+        if owner != package {
+            continue;
+        }
         // `modules` reports a file that cannot be scanned.
         let Ok(references) = References::of(text, &module) else { continue };
         files.push(File { name, module: module.into_iter().map(str::to_owned).collect(), references });
@@ -146,6 +160,20 @@ mod tests {
             let files = [("mod", parent), ("a", "fn f() { super::B::new() }"), ("b", "use super::a;")];
             assert_eq!(problems(&files).len(), 2, "{parent}");
         }
+    }
+
+    #[test]
+    fn the_crate_root_hides_no_cycle_in_the_replica_and_is_itself_exempt() {
+        let files = [
+            ("lib", "pub use replica::Replica; pub use error::Error;"),
+            ("error", "use crate::replica;"),
+            ("replica/mod", "pub use self::runtime::Replica;"),
+            ("replica/runtime", "use super::disk; use crate::Error;"),
+            ("replica/disk", "use crate::Replica;"),
+        ];
+        let problems = check(&files.map(|(name, text)| (format!("ipc/client/src/{name}.rs"), text.to_owned())));
+        assert_eq!(problems.len(), 2, "{problems:?}");
+        assert!(problems[0].ends_with("disk -> runtime -> disk"), "{problems:?}");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Checks on the tree itself: every source file starts with a comment on its purpose. No file contains trailing blanks,
-//! a path from a developer's machine, or a marker of unfinished work without an issue number. `crates`, `modules`
-//! and `cycles` enforce the architecture's layers, and `wording` the vocabulary. `links` checks that references to
-//! pages resolve.
+//! a path from a developer's machine, or a marker of unfinished work without an issue number. `crates`, `modules`,
+//! `cycles` and `purity` enforce the architecture's layers, and `wording` the vocabulary. `links` checks that
+//! references to pages resolve.
 //!
 //! Runs as a test of its own package and as a command (`cargo run -p evensong-tidy`).
 
@@ -9,6 +9,7 @@ mod crates;
 mod cycles;
 mod links;
 mod modules;
+mod purity;
 mod references;
 mod wording;
 

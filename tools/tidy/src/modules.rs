@@ -1,8 +1,9 @@
-//! Rules inside the core and the daemon: the order of the modules, which of them may name shared-memory items, and
-//! which may contain statistics keys. Tests are exempt.
+//! Rules inside the core, the daemon and the client crate's replica: the order of the modules, which of them may name
+//! shared-memory items, and which may contain statistics keys. Tests are exempt.
 
 use std::collections::BTreeSet;
 
+use crate::purity;
 use crate::references::References;
 
 /// The modules whose submodules have an order: the crate's directory, the module's path in the crate, and the order.
@@ -15,6 +16,7 @@ const ORDERS: &[(&str, &[&str], &[&str])] = &[
     ("core", &["service", "saf"], SAF),
     ("daemon", &[], DAEMON),
     ("daemon", &["config"], CONFIG),
+    (CLIENT, &["replica"], REPLICA),
 ];
 
 const CORE: &[&str] = &[
@@ -82,7 +84,10 @@ const CONFIG: &[&str] = &[
     "load",
     "generated upgrade links",
 ];
+const REPLICA: &[&str] = &["fields", "public", "model", "transfer", "protocol disk", "runtime"];
 
+/// The directory of the crate `evensong-client`.
+pub const CLIENT: &str = "ipc/client";
 /// The only part of the daemon that knows the shared-memory format.
 const NATIVE_IPC: &str = "daemon/src/ipc/native/";
 
@@ -103,7 +108,7 @@ pub fn module_of(name: &str) -> Option<(&str, Vec<&str>)> {
 
 /// The violations in one file.
 pub fn check(name: &str, source: &str) -> Vec<String> {
-    let Some((package @ ("core" | "daemon"), path)) = module_of(name) else { return Vec::new() };
+    let Some((package @ ("core" | "daemon" | CLIENT), path)) = module_of(name) else { return Vec::new() };
     let references = match References::of(source, &path) {
         Ok(references) => references,
         Err(error) => return vec![format!("{name}: {error}")],
@@ -114,6 +119,17 @@ pub fn check(name: &str, source: &str) -> Vec<String> {
             problems.extend(imports(parent, order, module, &references));
         }
     }
+    if package == CLIENT {
+        problems.extend(purity::check(&path, &references));
+    } else {
+        problems.extend(misplaced_names(name, &path, &references));
+    }
+    problems.iter().map(|problem| format!("{name}: {problem}")).collect()
+}
+
+/// The shared-memory items and statistics keys that this file of the core or the daemon must not contain.
+fn misplaced_names(name: &str, path: &[&str], references: &References) -> Vec<String> {
+    let mut problems = Vec::new();
     if !name.starts_with(NATIVE_IPC) {
         // `Body` is allowed everywhere, because it is only a view of some bytes.
         let items = references.shm_items.iter().filter(|item| *item != "Body");
@@ -124,7 +140,7 @@ pub fn check(name: &str, source: &str) -> Vec<String> {
         let keys = references.literals.iter().filter(|literal| literal.contains("\"stats."));
         problems.extend(keys.map(|key| format!("the key {key} belongs in the top-level `stats` module")));
     }
-    problems.iter().map(|problem| format!("{name}: {problem}")).collect()
+    problems
 }
 
 /// The violations of `order` by a file of `module`, which is a submodule of `parent`.
@@ -215,6 +231,25 @@ mod tests {
             }
         }
         rejects("daemon/src/config/text/a.rs", "use crate::config::DaemonConfig;", "`DaemonConfig`");
+    }
+
+    #[test]
+    fn the_floors_of_the_replica_point_one_way() {
+        let file = |floor| format!("ipc/client/src/replica/{floor}/a.rs");
+        let import = |floor| format!("use crate::replica::{floor}::b;");
+        let floors = ["fields", "public", "model", "transfer", "protocol", "runtime"];
+        for (index, lower) in floors.iter().enumerate() {
+            for upper in &floors[index + 1..] {
+                accepts(&file(upper), &import(lower));
+                rejects(&file(lower), &import(upper), &format!("`{lower}` must not import `{upper}`"));
+            }
+        }
+        rejects(&file(&"protocol"), &import(&"disk"), "`protocol` must not import `disk`");
+        rejects(&file(&"disk"), &import(&"protocol"), "`disk` must not import `protocol`");
+        rejects(&file(&"disk"), "use crate::replica::Replica;", "`Replica`");
+        rejects(&file(&"protocol"), "fn f() { Instant::now(); }", "no clock");
+        rejects("ipc/client/src/replica/new.rs", "", "no place");
+        accepts("ipc/client/src/group.rs", "use crate::replica::Replica;");
     }
 
     #[test]
