@@ -2,8 +2,8 @@
 //!
 //! Replicas of 0.7.0 form views with an older member, by rules that this release lacks. This replica therefore cannot
 //! know which view they are in, and an acknowledgement from a view of its own would count in theirs. So from an older
-//! member's first report on, it sends nothing. To the others it looks like a stopped replica, which they tolerate. When
-//! the last older member leaves, all members start a view at the same point of the order, and it takes part again.
+//! member's first report on, it sends nothing. To the others it looks like a stopped replica, which is safe. When the
+//! last older member leaves, all members start a view at the same point of the order, and it takes part again.
 //!
 //! The report that it has already sent can still count for a view of the others. Were it to use the epoch of that view
 //! again, a log of that view could outrank committed entries. So it treats every epoch that the others may derive from

@@ -78,7 +78,7 @@ fn a_report_of_each_older_release_is_recognized_with_its_highest_epoch() {
 }
 
 #[test]
-fn a_replica_that_joins_older_ones_names_them_and_holds_up_none_of_their_updates() {
+fn a_replica_that_joins_older_ones_names_them_and_refuses_updates() {
     for release in OLDER {
         let mut world = group(&[release; 3], Directories::None);
         restart_as(&mut world, 2, Release::Current);
@@ -165,7 +165,12 @@ fn a_refused_view_cannot_outrank_a_later_one() {
     for value in 100..120_u32 {
         world.submit(previous, value.to_le_bytes().to_vec(), value, None);
     }
+    // The current replicas send their reports before they receive that of the older one.
+    for member in Vec::from_iter(world.processes.keys().copied()) {
+        world.run(member, usize::MAX, usize::MAX);
+    }
     world.pump();
+    assert_eq!(world.process(previous).protocol.members().count(), 4);
     world.process(previous).is_stopped = true;
     world.processes.remove(&older);
     world.announce(world.part(previous));
