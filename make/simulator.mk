@@ -79,6 +79,9 @@ sim-hashes:
 	    report=$$($(SIM) --profile $$profile --seeds 200 --allow-misses) || { echo "$$report"; exit 1; }; \
 	    echo "$$profile: $$(echo "$$report" | grep '^trace hash')"; \
 	done
+	@report=$$(EVENSONG_SEED=1 EVENSONG_REPLICA_SEEDS=200 $(CARGO) test -q --profile plain -p evensong-client --lib \
+	    replica::tests::trace::print_hashes -- --ignored --nocapture) || { echo "$$report"; exit 1; }; \
+	    echo "$$report" | grep -o 'replica .*: trace hash .*'
 
 quorum-search:
 	QUORUM_DEPTHS='$(QUORUM_DEPTHS)' $(CARGO) test --profile plain -p evensong-core --lib deep_search -- --ignored --nocapture

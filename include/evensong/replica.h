@@ -54,7 +54,8 @@
 /**
  * If the group starts for the first time, it starts from this replica's initial state, and not from that of another
  * member. Set it on the one node that has existing data. Give the other nodes a directory or
- * `EVENSONG_REPLICA_START_WITH_ALL`, so that they do not start without it. It has no effect once the group has updates.
+ * `EVENSONG_REPLICA_START_WITH_ALL`, so that they do not start without it. It has no effect once the group has
+ * updates.
  */
 #define EVENSONG_REPLICA_INITIAL_STATE_COUNTS 4
 
@@ -160,6 +161,11 @@
  * The replica is loading or writing the files of its directory.
  */
 #define EVENSONG_WAIT_DIRECTORY 10
+
+/**
+ * A replica of release 0.6.0 or earlier is in the group. Upgrade all replicas of such a group to 0.7.0 first.
+ */
+#define EVENSONG_WAIT_OLDER_REPLICAS 11
 
 /**
  * As `evensong_election_campaign`.
@@ -304,8 +310,8 @@ typedef int (*evensong_loss_fn_t)(void *context, const struct evensong_loss_t *l
  * other replica. A replica that was cut off or silent may return with the same id. The callback runs at the same point
  * of the order on all replicas, and has the rules and the return value of `evensong_apply_fn_t`.
  *
- * A replica that gets a snapshot skips the calls that the snapshot covers, even the one that left it out. So after each
- * restore, a program must check which of its own locks the state still has.
+ * A replica that gets a snapshot skips the calls that the snapshot covers, even the one that left it out. So after
+ * each restore, a program must check which of its own locks the state still has.
  */
 typedef int (*evensong_members_fn_t)(void *context,
                                      const struct evensong_replica_id_t *members,
@@ -475,7 +481,8 @@ typedef struct evensong_election_options_t {
    */
   evensong_changed_fn_t changed;
   /**
-   * How long a call waits for each answer of a majority. The default is 2,000, and the limit 500 less than the lease.
+   * How long a call waits for each answer of a majority. The default is 2,000, and the limit 500 less than the
+   * lease.
    */
   uint32_t timeout_ms;
   /**
@@ -484,8 +491,8 @@ typedef struct evensong_election_options_t {
    */
   uint32_t lease_ms;
   /**
-   * NULL, or the path of a directory, as for a replica. With it, fencing tokens keep growing through a restart of all
-   * candidates, whatever the clocks say. The first start then needs a candidate on every node.
+   * NULL, or the path of a directory, as for a replica. With it, fencing tokens keep growing through a restart of
+   * all candidates, whatever the clocks say. The first start then needs a candidate on every node.
    */
   const char *directory;
 } evensong_election_options_t;
@@ -582,9 +589,9 @@ cs_error_t evensong_replica_wait_ready(evensong_replica_handle_t handle,
 /**
  * Ends the group's wait for absent nodes, and accepts that their updates are lost.
  *
- * Call it on any one replica or candidate whose status is `EVENSONG_WAIT_ABSENT_NODES`, and only if those nodes are gone
- * for good or have lost their state. The whole group then continues from the newest copy that it has, after the loss
- * callbacks have agreed. The call does not wait for that: `evensong_replica_wait_ready` does.
+ * Call it on any one replica or candidate whose status is `EVENSONG_WAIT_ABSENT_NODES`, and only if those nodes are
+ * gone for good or have lost their state. The whole group then continues from the newest copy that it has, after the
+ * loss callbacks have agreed. The call does not wait for that: `evensong_replica_wait_ready` does.
  *
  * # Errors
  *
@@ -698,8 +705,8 @@ cs_error_t evensong_replica_read_local(evensong_replica_handle_t handle,
  *
  * Works like `evensong_replica_read_local`, and also passes the version to `save`. A program with a directory needs
  * this only for backups. Store the state and the version so that a crash cannot separate them, for example in one file
- * that is renamed. Updates wait while `save` runs, so copy a large state there, and write it afterwards. The copy lacks
- * all later updates, so only a directory protects those from a power failure.
+ * that is renamed. Updates wait while `save` runs, so copy a large state there, and write it afterwards. The copy
+ * lacks all later updates, so only a directory protects those from a power failure.
  *
  * To start from the copy, load the state, and pass the version to `evensong_replica_initialize` as `saved_version`. If
  * the group has gone on meanwhile, the replica gets a snapshot. If half of the replicas or more start from copies, the
@@ -773,8 +780,8 @@ const char *evensong_replica_last_error(void);
  * Copies the `len` bytes at `data` to the end of `buffer`, which is valid only during the callback that has got it. If
  * this call fails, that callback counts as failed, whatever it returns.
  *
- * With a directory, a snapshot goes to its file while it is appended, so it needs no second copy in memory. The call can
- * then wait for the disk, and only the callback's own thread may make it.
+ * With a directory, a snapshot goes to its file while it is appended, so it needs no second copy in memory. The call
+ * can then wait for the disk, and only the callback's own thread may make it.
  *
  * # Errors
  *
