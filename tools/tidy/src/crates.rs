@@ -27,8 +27,7 @@ fn may_depend(from: &str, to: &str) -> Option<bool> {
         },
         _ if from.starts_with("tools/") => match to {
             "ipc/client" | "ipc/connection" | "ipc/proto" | "ffi/types" => true,
-            "core" => matches!(from, "tools/sim" | "tools/sendbench"),
-            "daemon" => from == "tools/sendbench",
+            "core" => from == "tools/sim",
             "tools/contract" => matches!(from, "tools/sim" | "tools/lab" | "tools/bench"),
             "tools/lab" => from == "tools/bench",
             _ => false,
