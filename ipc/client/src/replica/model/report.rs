@@ -54,6 +54,20 @@ pub struct Report {
     pub waived: Option<BTreeSet<u32>>,
 }
 
+/// The highest numbers in some reports. A view derives its epoch and any new history id from them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Highest {
+    pub epoch: Epoch,
+    /// A history id, or a start time, on which new history ids are based.
+    pub history: u64,
+}
+
+impl Highest {
+    pub fn max(self, other: Highest) -> Highest {
+        Highest { epoch: self.epoch.max(other.epoch), history: self.history.max(other.history) }
+    }
+}
+
 pub type Reports = BTreeMap<Member, Report>;
 
 impl Report {
@@ -66,9 +80,9 @@ impl Report {
         self.version.is_initial_state() && self.version.position.digest == self.incarnation
     }
 
-    /// The highest epoch that its sender knows.
-    pub fn highest_epoch(&self) -> Epoch {
-        self.last_epoch.max(self.rank.epoch)
+    pub fn highest(&self) -> Highest {
+        let history = self.last_history.max(self.version.history()).max(self.started);
+        Highest { epoch: self.last_epoch.max(self.rank.epoch), history }
     }
 
     /// Orders the logs of one history. The epochs come before the lengths, because only the log of the latest view is

@@ -3,7 +3,7 @@
 //! Replicas of all releases ignore any bytes after the fields that they know, so extensions are appended.
 
 use super::nodes::{id_fields, set_fields, take_ids, take_sets};
-use super::report::{Rank, Report};
+use super::report::{Highest, Rank, Report};
 use crate::replica::fields::{put_u64s, take_u64};
 use crate::replica::public::{Epoch, Position, Version};
 use crate::Member;
@@ -193,17 +193,28 @@ fn take_report(bytes: &mut &[u8]) -> Option<Report> {
 }
 
 /// Recognizes the report of a replica of release 0.6.0 or earlier in bytes that are no `Frame`, and returns the highest
-/// epoch in it. Such a report is a prefix of the current one, and reaches at least to the end of the rank.
-pub fn older_report(bytes: &[u8]) -> Option<Epoch> {
-    /// The bytes from the end of the rank to `Report::last_epoch`.
-    const BEFORE_LAST_EPOCH: usize = 7 * 8;
-
+/// numbers in it. Such a report is a prefix of the current one, and reaches at least to the end of the rank.
+pub fn older_report(bytes: &[u8]) -> Option<Highest> {
     let mut rest = bytes.strip_prefix(&[VERSION, 1])?;
     let _nodes = take_u64(&mut rest)?;
     let rank = take_rank(&mut rest)?;
-    let mut later_fields = rest.get(BEFORE_LAST_EPOCH..).unwrap_or_default();
-    let last_epoch = Epoch::take(&mut later_fields).unwrap_or_default();
-    Some(rank.epoch.max(last_epoch))
+    let of_rank = Highest { epoch: rank.epoch, history: 0 };
+    match highest_after_rank(&mut rest) {
+        Some(of_rest) => Some(of_rank.max(of_rest)),
+        None => Some(of_rank),
+    }
+}
+
+/// Reads the fields that a report has since release 0.4.0.
+fn highest_after_rank(bytes: &mut &[u8]) -> Option<Highest> {
+    let _witnessed = take_rank(bytes)?;
+    let _incarnation = take_u64(bytes)?;
+    let started = take_u64(bytes)?;
+    let _waits_for_all = take_u64(bytes)?;
+    let epoch = Epoch::take(bytes)?;
+    let last_history = take_u64(bytes)?;
+    let version = Version::take(bytes)?;
+    Some(Highest { epoch, history: last_history.max(version.history()).max(started) })
 }
 
 fn take_rank(bytes: &mut &[u8]) -> Option<Rank> {

@@ -15,11 +15,11 @@ use super::forming::{Forming, REPORT_TIMEOUT};
 use super::ledger::Ledger;
 use super::older::OlderMembers;
 use super::reporter::Reporter;
-use super::view::View;
+use super::view::{View, HISTORY_SPREAD};
 use super::Offer;
-use crate::replica::model::report::Report;
+use crate::replica::model::report::{Highest, Report};
 use crate::replica::model::wire::Frame;
-use crate::replica::public::{Epoch, Wait};
+use crate::replica::public::Wait;
 use crate::{Error, Member, Result};
 
 /// What a message means for the replica's view.
@@ -28,7 +28,7 @@ pub enum Transition {
     Stay,
     /// The view has ended.
     End,
-    /// The view has ended, and the replica has used up an epoch for a view that it refuses (see `older`).
+    /// The view has ended, and the replica has used up the numbers of a view that it refuses (see `older`).
     Refuse,
     Enter(Box<View>),
 }
@@ -135,7 +135,7 @@ impl ViewChange {
                     // The others have seen no member leave, so they do not start a view by themselves.
                     self.request_restart();
                 }
-                self.refuse(report.highest_epoch(), reporter)
+                self.refuse(report.highest(), reporter)
             }
             Stage::Blocked(_) | Stage::Whole => Transition::Stay,
         }
@@ -183,19 +183,21 @@ impl ViewChange {
         Transition::Enter(Box::new(view))
     }
 
-    /// Handles the report of a member of release 0.6.0 or earlier. `epoch` is the highest one in that report.
-    pub fn on_older_report(&mut self, sender: Member, mut epoch: Epoch, reporter: &mut Reporter) -> Transition {
+    /// Handles the report of a member of release 0.6.0 or earlier, which has these `highest` numbers.
+    pub fn on_older_report(&mut self, sender: Member, mut highest: Highest, reporter: &mut Reporter) -> Transition {
         if let Stage::Collecting(forming) = &self.stage {
-            epoch = forming.reports().values().map(Report::highest_epoch).fold(epoch, Epoch::max);
+            highest = forming.reports().values().map(Report::highest).fold(highest, Highest::max);
         }
         self.older.add(sender);
-        self.refuse(epoch, reporter)
+        self.refuse(highest, reporter)
     }
 
-    /// Stays out of the view that the others may form, and uses up the epoch that they derive from a `reported` one.
-    fn refuse(&mut self, reported: Epoch, reporter: &mut Reporter) -> Transition {
+    /// Stays out of the view that the others may form, and uses up the epoch and the history ids that they can derive
+    /// from the `reported` numbers.
+    fn refuse(&mut self, reported: Highest, reporter: &mut Reporter) -> Transition {
         self.stage = Stage::Refusing;
-        reporter.use_up(reported.next(self.cluster.ring));
+        reporter.use_up_epoch(reported.epoch.next(self.cluster.ring));
+        reporter.use_up_history(reported.history.saturating_add(HISTORY_SPREAD));
         Transition::Refuse
     }
 

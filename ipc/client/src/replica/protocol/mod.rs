@@ -362,8 +362,8 @@ impl<T> Protocol<T> {
 
     /// Handles bytes that are no frame. All members ignore those of a later release or of a program that is no replica.
     fn on_unknown_message(&mut self, sender: Member, bytes: &[u8], now: Instant) -> Result<()> {
-        let Some(epoch) = wire::older_report(bytes) else { return Ok(()) };
-        let transition = self.change.on_older_report(sender, epoch, &mut self.reporter);
+        let Some(highest) = wire::older_report(bytes) else { return Ok(()) };
+        let transition = self.change.on_older_report(sender, highest, &mut self.reporter);
         self.follow(transition, now)
     }
 

@@ -5,9 +5,10 @@
 //! member's first report on, it sends nothing. To the others it looks like a stopped replica, which is safe. When the
 //! last older member leaves, all members start a view at the same point of the order, and it takes part again.
 //!
-//! The report that it has already sent can still count for a view of the others. Were it to use the epoch of that view
-//! again, a log of that view could outrank committed entries. So it treats every epoch that the others may derive from
-//! the reports as one in which it has taken part.
+//! The report that it has already sent can still count for a view of the others. A log of that view could outrank
+//! committed entries if a later view had the same epoch, or a lower history id. So the replica treats every epoch and
+//! history id that the others may derive from the reports as one in which it has taken part. Its next view therefore
+//! starts a new history, which loses nothing.
 
 use std::collections::BTreeSet;
 

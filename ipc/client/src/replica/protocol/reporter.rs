@@ -56,12 +56,17 @@ impl Reporter {
         self.waived = None;
         self.witnessed = Some(view.base());
         self.last_history = view.history();
-        self.use_up(view.epoch());
+        self.use_up_epoch(view.epoch());
     }
 
     /// Makes sure that any later view with this replica has a higher epoch.
-    pub fn use_up(&mut self, epoch: Epoch) {
+    pub fn use_up_epoch(&mut self, epoch: Epoch) {
         self.last_epoch = self.last_epoch.max(epoch);
+    }
+
+    /// Makes sure that the next view with this replica is in no history with a lower id.
+    pub fn use_up_history(&mut self, history: u64) {
+        self.last_history = self.last_history.max(history);
     }
 
     /// Has the ledger record the last epoch and history, so that they outlive a restart.

@@ -15,7 +15,7 @@ use crate::replica::public::{Epoch, Loss, Position, ReplicaId, Version, Wait};
 use crate::Member;
 
 /// A new history's id is a time in nanoseconds, plus a pseudo-random part of up to this size that makes it unique.
-const HISTORY_SPREAD: u64 = 1_000_000;
+pub const HISTORY_SPREAD: u64 = 1_000_000;
 
 /// Where the participants of a view keep its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

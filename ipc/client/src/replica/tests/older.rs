@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::hosts::Directories;
 use super::world::{Delivery, World};
 use super::{finish, rank, report, seed_range, seeds};
-use crate::replica::model::report::Report;
+use crate::replica::model::report::{Highest, Report};
 use crate::replica::model::wire::{self, Frame};
 use crate::{Error, Member, Result, Wait};
 
@@ -66,14 +66,14 @@ fn state(world: &World, node: u32) -> Vec<u8> {
 }
 
 #[test]
-fn a_report_of_each_older_release_is_recognized_with_its_highest_epoch() {
-    let report = Report { last_epoch: rank(12, 0).epoch, ..report(rank(8, 5), None) };
-    for (release, ring) in OLDER.into_iter().zip([8, 12, 12]) {
+fn a_report_of_each_older_release_is_recognized_with_its_highest_numbers() {
+    let report = Report { last_epoch: rank(12, 0).epoch, last_history: 70, started: 90, ..report(rank(8, 5), None) };
+    for (release, (ring, history)) in OLDER.into_iter().zip([(8, 0), (12, 90), (12, 90)]) {
         let mut message = Vec::new();
         Frame::Report(Box::new(report.clone())).encode(&mut message);
         release.shorten_report(&mut message);
         assert_eq!(Frame::decode(&message), None);
-        assert_eq!(wire::older_report(&message), Some(rank(ring, 0).epoch));
+        assert_eq!(wire::older_report(&message), Some(Highest { epoch: rank(ring, 0).epoch, history }));
     }
 }
 
@@ -178,6 +178,44 @@ fn a_refused_view_cannot_outrank_a_later_one() {
     world.now += Duration::from_secs(2);
     assert!(world.update(1));
     finish(&mut world);
+}
+
+/// The older member returns from another history, so the view of the others starts a new one.
+#[test]
+fn the_history_of_a_refused_view_cannot_outrank_a_later_one() {
+    let current = Release::Current;
+    let mut world = group(&[Release::V0_7, current, current, current, Release::V0_7], Directories::None);
+    world.allows_loss = true;
+    world.split(&[2, 1, 1, 1, 1]);
+    for node in 1..5 {
+        world.end(node);
+    }
+    for node in 1..5 {
+        world.start(node);
+    }
+    world.settle();
+    assert!(world.update(1));
+
+    let previous = world.on(4);
+    let older = world.on(0);
+    world.started.insert(older, Release::V0_6);
+    world.form_rings(vec![1; 5]);
+    for member in Vec::from_iter(world.processes.keys().copied()) {
+        world.run(member, usize::MAX, usize::MAX);
+    }
+    world.submit(previous, 1000_u32.to_le_bytes().to_vec(), 1000, None);
+    world.pump();
+    assert_eq!(world.process(previous).protocol.members().count(), 5);
+
+    world.process(previous).is_stopped = true;
+    world.end(0);
+    world.pump();
+    world.now += Duration::from_secs(2);
+    assert!(world.update(1));
+    let committed = state(&world, 1);
+    world.process(previous).is_stopped = false;
+    world.settle();
+    assert_eq!(world.histories(), BTreeSet::from([&committed[..]]));
 }
 
 #[test]
