@@ -7,7 +7,8 @@ COMMIT_0.7.0   := cf5e6f695e94dfe91cfb0b2860e041dde33a19e2
 RELEASE_BUILDS := $(addprefix target/release-,0.7.0)
 RELEASE_TREE   ?= $(RELEASE_BUILDS)
 # The unit tests that open what the releases have stored.
-STORED_FILE_TESTS := process::promises process::quorum_memory history::tests::version_1 election::office
+STORED_FILE_TESTS := process::promises process::quorum_memory history::tests::version_1 election::office \
+                     version::tests::the_first_format
 
 # Every target that uses the staged tree depends on stage, so its programs need not check the tree again.
 export EVENSONG_STAGED := 1
