@@ -45,8 +45,13 @@ pub struct Multicast {
 
 impl Multicast {
     pub fn new(node: NodeId) -> Multicast {
-        let (cpg, evs) = (Cpg::new(node), Evs::new(node));
-        Multicast { cpg, evs, frames: Frames::default(), head: Vec::new(), evs_recipients: Vec::new() }
+        Multicast {
+            cpg: Cpg::new(node),
+            evs: Evs::new(node),
+            frames: Frames::default(),
+            head: Vec::new(),
+            evs_recipients: Vec::new(),
+        }
     }
 
     /// The parts of the node that flow control uses.
@@ -80,8 +85,14 @@ impl Multicast {
     fn list_recipients(&mut self, client: ClientId, request: &Request) -> (&[ClientId], Option<u32>) {
         let groups = match request {
             Request::EvsMcastGroups { groups, .. } => &groups[..],
-            Request::EvsMcastJoined { .. } => self.evs.groups(client).map_or(&[][..], |groups| groups),
-            _ => return self.cpg.sender(client).map_or((&[], None), |(to, pid)| (self.cpg.listeners(to), Some(pid))),
+            Request::EvsMcastJoined { .. } => match self.evs.groups(client) {
+                Ok(groups) => &groups[..],
+                Err(_) => &[],
+            },
+            _ => {
+                let Ok((group, pid)) = self.cpg.sender(client) else { return (&[], None) };
+                return (self.cpg.listeners(group), Some(pid));
+            }
         };
         self.evs_recipients.clear();
         self.evs.receivers(groups, &mut self.evs_recipients);
@@ -91,27 +102,50 @@ impl Multicast {
     /// Executes a cpg or evs request.
     #[inline(always)]
     pub fn execute(&mut self, client: ClientId, request: Request, fill: Fill<'_>, links: &[Link], shared: &mut Shared) {
-        let (groups, guarantee, payload) = match request {
+        let (message, guarantee) = match request {
             Request::CpgMcast { guarantee, payload } => {
-                let Ok((group, pid)) = self.cpg.sender(client) else { return shared.counters.not_sent += 1 };
-                let message = Message::CpgMcast { group, pid, payload };
-                return self.send(message, guarantee == Guarantee::Safe, fill, shared);
+                // Most traffic takes this arm. With its own inlined `send`, it tests the kind of message only once.
+                match self.cpg_message(client, payload) {
+                    Some(message) => self.send(message, guarantee == Guarantee::Safe, fill, shared),
+                    None => shared.counters.not_sent += 1,
+                }
+                return;
             }
-            Request::EvsMcastJoined { guarantee, payload } => {
-                let groups = self.evs.groups(client).ok();
-                (groups.filter(|groups| evs_fits(groups.len(), payload.len() as usize)).cloned(), guarantee, payload)
-            }
+            Request::EvsMcastJoined { guarantee, payload } => (self.evs_message(client, payload), guarantee),
             Request::EvsMcastGroups { guarantee, groups, payload } => {
-                (self.evs.groups(client).is_ok().then(|| Arc::from(groups)), guarantee, payload)
+                if self.evs.groups(client).is_err() {
+                    shared.counters.not_sent += 1;
+                    return;
+                }
+                (Some(Message::EvsMcast { groups: Arc::from(groups), payload }), guarantee)
             }
-            call => return self.answer(client, call, fill, links, shared),
+            call => {
+                self.answer(client, call, fill, links, shared);
+                return;
+            }
         };
-        match groups {
-            Some(groups) => {
-                self.send(Message::EvsMcast { groups, payload }, guarantee == Guarantee::Safe, fill, shared)
-            }
+        match message {
+            Some(message) => self.send(message, guarantee == Guarantee::Safe, fill, shared),
             None => shared.counters.not_sent += 1,
         }
+    }
+
+    /// A message to the cpg group of `client`, or `None` if the client is in no group.
+    #[inline(always)]
+    fn cpg_message(&self, client: ClientId, payload: Payload) -> Option<Message> {
+        let (group, pid) = self.cpg.sender(client).ok()?;
+        Some(Message::CpgMcast { group, pid, payload })
+    }
+
+    /// A message to the evs groups that `client` has joined. Returns `None` if the client is unknown, or if the message
+    /// and its groups exceed the size limit.
+    #[inline(always)]
+    fn evs_message(&self, client: ClientId, payload: Payload) -> Option<Message> {
+        let groups = self.evs.groups(client).ok()?;
+        if !evs_fits(groups.len(), payload.len() as usize) {
+            return None;
+        }
+        Some(Message::EvsMcast { groups: Arc::clone(groups), payload })
     }
 
     /// Executes a request that gets a reply. The reply precedes the message that the request sends.
@@ -121,15 +155,19 @@ impl Multicast {
                 Service::Evs => self.evs.answer(client, request, links),
                 _ => cpg::requests::answer(&mut self.cpg, client, request),
             };
-            return shared.reply(client, answer);
+            shared.reply(client, answer);
+            return;
         }
         if !shared.ring.is_started() {
-            return shared.reply(client, Err(Status::TryAgain));
+            shared.reply(client, Err(Status::TryAgain));
+            return;
         }
-        let message = cpg::requests::message(&mut self.cpg, client, request);
-        shared.reply(client, message.as_ref().map(|_| ReplyBody::None).map_err(|status| *status));
-        if let Ok((message, safe)) = message {
-            self.send(message, safe, fill, shared);
+        match cpg::requests::message(&mut self.cpg, client, request) {
+            Ok((message, safe)) => {
+                shared.reply(client, Ok(ReplyBody::None));
+                self.send(message, safe, fill, shared);
+            }
+            Err(status) => shared.reply(client, Err(status)),
         }
     }
 
@@ -137,20 +175,15 @@ impl Multicast {
     /// and does nothing if earlier messages are queued, or if any message of the burst would be dropped.
     #[inline]
     pub fn deliver_burst(&mut self, client: ClientId, burst: Burst<'_>, shared: &mut Shared) -> bool {
-        let empty = match (self.cpg.sender(client), self.evs.groups(client)) {
-            (Ok((group, pid)), _) if !burst.evs && self.cpg.has_local_member(group) => {
-                Message::CpgMcast { group, pid, payload: NO_PAYLOAD }
-            }
-            (_, Ok(groups)) if burst.evs && burst.lens.iter().all(|len| evs_fits(groups.len(), *len as usize)) => {
-                Message::EvsMcast { groups: Arc::clone(groups), payload: NO_PAYLOAD }
-            }
-            _ => return false,
-        };
+        let Some(empty) = self.empty_message_of(client, &burst) else { return false };
         let headers = empty.wire_len();
         // The burst is never numbered in part: `number_next` fails only if other messages are queued, and it queues
         // none itself, so it can fail only for the first message.
-        if !burst.lens.iter().all(|len| shared.ring.number_next(headers + u64::from(*len))) {
-            return false;
+        for &len in burst.lens {
+            let is_numbered = shared.ring.number_next(headers + u64::from(len));
+            if !is_numbered {
+                return false;
+            }
         }
         shared.traffic.looped_back(route_of(&empty), burst.lens.len() as u64);
         let (clients, pid) = self.list_recipients(client, &burst.request(0));
@@ -158,6 +191,24 @@ impl Multicast {
             shared.outputs.push_back(Output::BurstDeliver { to, node: shared.config.node, pid, own: to == client });
         }
         true
+    }
+
+    /// A message with the headers of those in `burst`, and no payload. Returns `None` if any of them would be dropped.
+    #[inline(always)]
+    fn empty_message_of(&self, client: ClientId, burst: &Burst<'_>) -> Option<Message> {
+        if burst.evs {
+            let groups = self.evs.groups(client).ok()?;
+            let all_fit = burst.lens.iter().all(|len| evs_fits(groups.len(), *len as usize));
+            if !all_fit {
+                return None;
+            }
+            return Some(Message::EvsMcast { groups: Arc::clone(groups), payload: NO_PAYLOAD });
+        }
+        let (group, pid) = self.cpg.sender(client).ok()?;
+        if !self.cpg.has_local_member(group) {
+            return None;
+        }
+        Some(Message::CpgMcast { group, pid, payload: NO_PAYLOAD })
     }
 
     /// Sends one message of a burst in frames, even on a node that otherwise builds none.
@@ -171,12 +222,7 @@ impl Multicast {
         shared: &mut Shared,
     ) {
         let payload = Payload::Caller { key: 0, len };
-        let message = if burst.evs {
-            let groups = self.evs.groups(client).ok().filter(|groups| evs_fits(groups.len(), len as usize));
-            groups.map(|groups| Message::EvsMcast { groups: Arc::clone(groups), payload })
-        } else {
-            self.cpg.sender(client).ok().map(|(group, pid)| Message::CpgMcast { group, pid, payload })
-        };
+        let message = if burst.evs { self.evs_message(client, payload) } else { self.cpg_message(client, payload) };
         match message {
             Some(message) => self.send_in_frames(&message, burst.guarantee == Guarantee::Safe, fill, shared),
             None => shared.counters.not_sent += 1,
@@ -186,10 +232,14 @@ impl Multicast {
     #[inline(always)]
     fn send(&mut self, message: Message, safe: bool, fill: Fill<'_>, shared: &mut Shared) {
         if shared.ring.builds_frames() {
-            return self.send_in_frames(&message, safe, fill, shared);
+            self.send_in_frames(&message, safe, fill, shared);
+            return;
         }
-        let (len, route) = (message.wire_len(), route_of(&message));
-        if message.payload().is_some() && shared.ring.number_next(len) {
+        let len = message.wire_len();
+        let route = route_of(&message);
+        // Only a multicast may skip the ring's queue.
+        let is_numbered = if message.payload().is_some() { shared.ring.number_next(len) } else { false };
+        if is_numbered {
             shared.traffic.looped_back(route, 1);
             self.deliver(shared.config.node, message, shared);
         } else {
@@ -202,9 +252,12 @@ impl Multicast {
     #[inline(always)]
     fn send_in_frames(&mut self, message: &Message, safe: bool, fill: Fill<'_>, shared: &mut Shared) {
         if !shared.ring.is_started() {
-            return shared.counters.not_sent += 1;
+            shared.counters.not_sent += 1;
+            return;
         }
-        let (me, len, head) = (shared.config.node, message.payload().map_or(0, Payload::len), &mut self.head);
+        let me = shared.config.node;
+        let len = message.payload().map_or(0, Payload::len);
+        let head = &mut self.head;
         head.clear();
         match *message {
             Message::CpgMcast { group, pid, .. } if shared.negotiation.features().compact_cpg => {
@@ -253,9 +306,13 @@ impl Multicast {
         shared: &mut Shared,
     ) -> Option<Bytes> {
         let mut space = [0; cpg::wire::MCAST_HEAD];
-        let (head, len) = (self.frames.head(message, &mut space), message.len() as usize);
-        let compact = cpg::compact::decode(head).map(|(name, pid, start)| (name, pid, start..len));
-        let Some((name, pid, data)) = compact.or_else(|| cpg::wire::decode_mcast_head(head, len, order)) else {
+        let head = self.frames.head(message, &mut space);
+        let len = message.len() as usize;
+        let decoded = match cpg::compact::decode(head) {
+            Some((name, pid, start)) => Some((name, pid, start..len)),
+            None => cpg::wire::decode_mcast_head(head, len, order),
+        };
+        let Some((name, pid, data)) = decoded else {
             return Some(self.frames.join(message));
         };
         shared.traffic.received(CPG_MCAST);
@@ -271,12 +328,16 @@ impl Multicast {
     /// group, without looking the group up for each.
     #[inline(never)]
     fn deliver_following(&mut self, origin: NodeId, group: GroupIndex, shared: &mut Shared) {
-        let (Multicast { cpg, frames, .. }, Shared { ring, traffic, outputs, budget, .. }) = (self, shared);
+        let Multicast { cpg, frames, .. } = self;
+        let Shared { ring, traffic, outputs, budget, .. } = shared;
         ring.take_whole_messages(|memory, range| {
-            let decoded = cpg::compact::decode(&memory[range.clone()]).filter(|_| !budget.is_spent(outputs.len()));
-            let Some((_, pid, start)) = decoded.filter(|(name, ..)| *name == cpg.name(group).bytes()) else {
+            if budget.is_spent(outputs.len()) {
                 return false;
-            };
+            }
+            let Some((name, pid, start)) = cpg::compact::decode(&memory[range.clone()]) else { return false };
+            if name != cpg.name(group).bytes() {
+                return false;
+            }
             traffic.received(CPG_MCAST);
             let payload = frames.hold(Found::Inside(memory, range.start + start..range.end));
             cpg.on_mcast(origin, group, pid, payload, outputs);
@@ -296,22 +357,22 @@ impl Multicast {
         let Incoming { service, function, bytes, offset, .. } = *incoming;
         let mut payload = |data: Range<usize>| self.frames.narrow(held, offset + data.start..offset + data.end);
         if service == evs::wire::SERVICE {
-            let decoded = evs::wire::decode(function, bytes, order)?;
-            return Ok(
-                decoded.map(|(groups, data)| Message::EvsMcast { groups: groups.into(), payload: payload(data) })
-            );
+            let Some((groups, data)) = evs::wire::decode(function, bytes, order)? else { return Ok(None) };
+            return Ok(Some(Message::EvsMcast { groups: groups.into(), payload: payload(data) }));
         }
-        Ok(match cpg::wire::decode(function, bytes, order)? {
-            Some(Exec::Join(membership)) => Some(Message::CpgJoin(Box::new(membership))),
-            Some(Exec::Leave(membership)) => Some(Message::CpgLeave(Box::new(membership))),
+        let message = match cpg::wire::decode(function, bytes, order)? {
+            Some(Exec::Join(membership)) => Message::CpgJoin(Box::new(membership)),
+            Some(Exec::Leave(membership)) => Message::CpgLeave(Box::new(membership)),
             Some(Exec::Mcast { group, pid, data }) => {
-                self.cpg.find(group.bytes()).map(|group| Message::CpgMcast { group, pid, payload: payload(data) })
+                let Some(group) = self.cpg.find(group.bytes()) else { return Ok(None) };
+                Message::CpgMcast { group, pid, payload: payload(data) }
             }
             Some(Exec::Partial { group, pid, part, total, data }) => {
-                let group = self.cpg.find(group.bytes());
-                group.map(|group| Message::CpgPartial { group, pid, part, total, payload: payload(data) })
+                let Some(group) = self.cpg.find(group.bytes()) else { return Ok(None) };
+                Message::CpgPartial { group, pid, part, total, payload: payload(data) }
             }
-            Some(Exec::Joinlist(_) | Exec::Downlist(_)) | None => None,
-        })
+            Some(Exec::Joinlist(_) | Exec::Downlist(_)) | None => return Ok(None),
+        };
+        Ok(Some(message))
     }
 }

@@ -37,6 +37,40 @@ pub struct Now {
     pub core: evensong_core::time::Instant,
 }
 
+/// Where a client's event has gone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Placement {
+    EventQueue,
+    Backlog,
+}
+
+/// The result of an attempt to copy a whole burst into a client's event queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum BurstOutcome {
+    Pushed,
+    /// The event queue cannot take the burst as a whole, or earlier events wait in the backlog.
+    NoSpace,
+    /// The client has hung up or is being disconnected.
+    ClientGone,
+}
+
+/// The result of an attempt to free memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Relief {
+    /// Backlogs have shrunk, or a client has been disconnected.
+    Freed,
+    /// A further attempt would be useless.
+    Exhausted,
+}
+
+/// The copy of a payload that all its recipients share.
+#[derive(Debug)]
+struct SharedCopy {
+    payload: Payload,
+    /// It is `None` if there was no memory for the copy.
+    chunk: Option<Rc<Chunk>>,
+}
+
 /// The IPC server.
 #[derive(Debug)]
 pub struct Server {
@@ -47,8 +81,8 @@ pub struct Server {
     /// When the cache of the pool was last emptied.
     trimmed: Instant,
     reservations: Reservations,
-    /// The payload that is being delivered to its recipients, and the copy that they share.
-    shared: Option<(Payload, Option<Rc<Chunk>>)>,
+    /// The copy of the payload that is being delivered.
+    shared: Option<SharedCopy>,
     budget: CopyBudget,
     /// When incomplete messages are next checked for expiry.
     expiry: Option<Instant>,
@@ -95,17 +129,23 @@ impl Server {
             return Some("ipc_clients_max");
         }
         let memory_max = self.limits.memory_max.saturating_add(memory * reserve as u64);
-        (self.clients.memory() + self.pool.used() + memory > memory_max).then_some("ipc_memory_max")
+        if self.clients.memory() + self.pool.used() + memory > memory_max {
+            return Some("ipc_memory_max");
+        }
+        None
     }
 
     /// Adds a client.
     pub fn add(&mut self, accepted: Accepted) -> ClientId {
-        let (load, mut client) = (self.idle_load(), Client::new(accepted, self.pool.clone()));
+        let load = self.idle_load();
+        let mut client = Client::new(accepted, self.pool.clone());
         client.connection.set_load(load);
         // A native connection's quota depends on the number of senders rounded up to a power of two, so the other
         // clients need an update only at those steps.
         if load.senders.is_power_of_two() {
-            self.clients.iter_mut().for_each(|client| client.connection.set_load(load));
+            for other in self.clients.iter_mut() {
+                other.connection.set_load(load);
+            }
         }
         let id = self.clients.add(client);
         if self.is_stopping {
@@ -117,7 +157,9 @@ impl Server {
     /// Refuses all further messages and joins, because the daemon is stopping.
     pub fn stop_accepting(&mut self) {
         self.is_stopping = true;
-        self.clients.ids().for_each(|id| self.clients.stop_accepting(id));
+        for id in self.clients.ids() {
+            self.clients.stop_accepting(id);
+        }
         self.clients.flush();
     }
 
@@ -147,11 +189,12 @@ impl Server {
     pub fn deactivate(&mut self, id: ClientId) -> bool {
         let load = self.idle_load();
         let Some(client) = self.clients.get(id) else { return true };
-        client.active = client.wait.is_some() || !client.connection.prepare_to_sleep();
-        if !client.active {
+        let may_sleep = if client.wait.is_some() { false } else { client.connection.prepare_to_sleep() };
+        client.active = !may_sleep;
+        if may_sleep {
             client.connection.set_load(load);
         }
-        !client.active
+        may_sleep
     }
 
     /// Starts a loop iteration, and schedules a check of the clients that are behind in reading. That check runs in
@@ -161,9 +204,8 @@ impl Server {
         let now = now.system;
         self.budget = CopyBudget::new(now);
         self.monitor.schedule_watched(now);
-        if self.expiry.take_if(|due| now >= *due).is_some() {
-            self.clients.iter_mut().for_each(|client| client.reassembly.expire(now, false));
-            self.expiry = self.clients.iter().any(|(_, client)| !client.reassembly.is_empty()).then(|| now + STALE);
+        if self.expiry.is_some_and(|due| now >= due) {
+            self.expire_incomplete_messages(now);
         }
         if self.trim_due().is_some_and(|due| now >= due) {
             self.pool.trim();
@@ -173,6 +215,16 @@ impl Server {
         self.clients.send_owed(now);
     }
 
+    fn expire_incomplete_messages(&mut self, now: Instant) {
+        self.expiry = None;
+        for client in self.clients.iter_mut() {
+            client.reassembly.expire(now, false);
+            if !client.reassembly.is_empty() {
+                self.expiry = Some(now + STALE);
+            }
+        }
+    }
+
     /// When [`Server::tick`] is due at the latest.
     pub fn deadline(&self) -> Option<Instant> {
         let poll = self.monitor.longest_sleep(self.load.multi_node).map(|sleep| self.now.system + sleep);
@@ -180,7 +232,10 @@ impl Server {
     }
 
     fn trim_due(&self) -> Option<Instant> {
-        self.pool.has_cache().then(|| self.trimmed + TRIM_EVERY)
+        if !self.pool.has_cache() {
+            return None;
+        }
+        Some(self.trimmed + TRIM_EVERY)
     }
 
     /// Answers a client's oldest call. The client's earlier events are published first, so that it can dispatch them as
@@ -212,8 +267,12 @@ impl Server {
     /// their backlogs, provided that this saves memory and fits below `pool_target`.
     #[inline(always)]
     pub fn deliver_message(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
-        if self.budget.is_spent() && self.budget.is_worth_sharing(payload) {
-            return self.deliver_shared(to, payload, event);
+        if self.budget.is_spent() {
+            let is_worth_sharing = self.budget.is_worth_sharing(payload);
+            if is_worth_sharing {
+                self.deliver_shared(to, payload, event);
+                return;
+            }
         }
         self.deliver(to, event);
     }
@@ -221,18 +280,26 @@ impl Server {
     #[cold]
     fn deliver_shared(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
         let fits_in_pool = self.pool.used() + u64::from(payload.len()) <= self.pool_target();
-        let body = fits_in_pool.then(|| self.share(payload, event.message())).flatten();
-        self.clients.get(to).into_iter().for_each(|client| client.backlog.share(body.clone()));
+        let body = if fits_in_pool { self.share(payload, event.message()) } else { None };
+        if let Some(client) = self.clients.get(to) {
+            client.backlog.share(body);
+        }
         self.deliver(to, event);
-        self.clients.get(to).into_iter().for_each(|client| client.backlog.share(None));
+        if let Some(client) = self.clients.get(to) {
+            client.backlog.share(None);
+        }
     }
 
-    /// The copy of a payload that all its recipients share.
+    /// The copy of a payload that all its recipients share. The first recipient's call makes it.
     fn share(&mut self, payload: Payload, data: &[Body<'_>]) -> Option<Rc<Chunk>> {
-        if self.shared.as_ref().is_none_or(|(current, _)| *current != payload) {
-            self.shared = Some((payload, self.store(payload.len(), data)));
+        if let Some(copy) = &self.shared {
+            if copy.payload == payload {
+                return copy.chunk.clone();
+            }
         }
-        self.shared.as_ref()?.1.clone()
+        let chunk = self.store(payload.len(), data);
+        self.shared = Some(SharedCopy { payload, chunk: chunk.clone() });
+        chunk
     }
 
     /// Delivers an event.
@@ -243,55 +310,96 @@ impl Server {
             Event::EvsDeliver { node, data } => (Some(node), data.len()),
             _ => (None, 0),
         };
-        let queued = self.clients.with(to, |client| {
+        let placement = self.clients.with(to, |client| {
             let before = client.backlog.bytes();
             client.counters.events += 1;
             client.connection.push(event, &mut client.backlog)?;
             let queued = client.backlog.bytes() - before;
-            if origin.is_some_and(|origin| client.lag.claim(origin, len)) && queued > 0 {
+            let is_own = match origin {
+                Some(origin) => client.lag.claim(origin, len),
+                None => false,
+            };
+            if is_own && queued > 0 {
                 client.backlog.mark_own(queued);
             }
-            // Reporting a nearly full queue slows the senders before the next message has to go through the backlog.
-            let full = !client.lag.probe(len).map_or(Ok(true), |len| client.connection.fits(len))?;
-            if client.lag.delivered(len) || full || (before == 0 && queued > 0) {
-                self.monitor.schedule(to, full);
+            let is_full = is_nearly_full(client, len)?;
+            let is_measurement_due = client.lag.delivered(len);
+            let starts_backlog = before == 0 && queued > 0;
+            if is_measurement_due || is_full || starts_backlog {
+                self.monitor.schedule(to, is_full);
             }
-            client.counters.backlogged += u64::from(queued > 0);
-            Ok(queued > 0)
+            if queued == 0 {
+                return Ok(Placement::EventQueue);
+            }
+            client.counters.backlogged += 1;
+            Ok(Placement::Backlog)
         });
         self.budget.charge(len.into());
         self.clients.stats.events += 1;
         self.clients.mark_dirty(to);
-        // If this event has pushed the backlogs over their common limit, free memory until they fit again.
-        while queued == Some(true) && self.pool.used() > self.pool_max() && self.free_memory(0).is_some() {}
+        if placement == Some(Placement::Backlog) {
+            self.enforce_pool_max();
+        }
+    }
+
+    /// If the backlogs have grown beyond their common limit, frees memory until they fit again.
+    #[inline(always)]
+    fn enforce_pool_max(&mut self) {
+        while self.pool.used() > self.pool_max() {
+            let relief = self.free_memory(0);
+            if relief == Relief::Exhausted {
+                return;
+            }
+        }
     }
 
     /// Delivers a burst that has just been ordered. `own` is true if `to` is its sender.
     pub fn deliver_burst(&mut self, to: ClientId, burst: &Burst<'_>, own: bool) {
-        let (count, size) = (burst.lens.len() as u64, burst.records.len());
-        let pushed = self.clients.with(to, |client| {
-            if !client.backlog.is_empty() || !client.connection.push_burst(burst)? {
-                return Ok(false);
+        match self.push_burst(to, burst) {
+            BurstOutcome::Pushed | BurstOutcome::ClientGone => {
+                self.clients.stats.events += burst.lens.len() as u64;
+                self.clients.mark_dirty(to);
             }
-            client.counters.events += count;
-            let full = !client.lag.probe(size).map_or(Ok(true), |len| client.connection.fits(len))?;
-            if client.lag.delivered(size) || full {
-                self.monitor.schedule(to, full);
-            }
-            Ok(true)
-        });
-        // `None` means that the client is gone or being closed. Only for `Some(false)` are the messages delivered one
-        // by one below.
-        if pushed != Some(false) {
-            self.clients.stats.events += count;
-            return self.clients.mark_dirty(to);
+            BurstOutcome::NoSpace => self.deliver_one_by_one(to, burst, own),
         }
-        let mut records = burst.records;
-        for data in burst.lens.iter().map(|len| next_payload(&mut records, *len)) {
-            let (node, payload) = (burst.node, Payload::Caller { key: 0, len: data.len() });
-            if let Some(client) = self.clients.get(to).filter(|_| own) {
-                client.lag.sent(node, data.len());
+    }
+
+    /// Copies a burst into a client's event queue, either as a whole or not at all.
+    #[inline(always)]
+    fn push_burst(&mut self, to: ClientId, burst: &Burst<'_>) -> BurstOutcome {
+        let size = burst.records.len();
+        let outcome = self.clients.with(to, |client| {
+            if !client.backlog.is_empty() {
+                return Ok(BurstOutcome::NoSpace);
             }
+            let is_pushed = client.connection.push_burst(burst)?;
+            if !is_pushed {
+                return Ok(BurstOutcome::NoSpace);
+            }
+            client.counters.events += burst.lens.len() as u64;
+            let is_full = is_nearly_full(client, size)?;
+            let is_measurement_due = client.lag.delivered(size);
+            if is_measurement_due || is_full {
+                self.monitor.schedule(to, is_full);
+            }
+            Ok(BurstOutcome::Pushed)
+        });
+        outcome.unwrap_or(BurstOutcome::ClientGone)
+    }
+
+    /// Delivers each message of a burst as an event of its own, which can go to the backlog.
+    #[inline(always)]
+    fn deliver_one_by_one(&mut self, to: ClientId, burst: &Burst<'_>, own: bool) {
+        let node = burst.node;
+        let mut records = burst.records;
+        for &len in burst.lens {
+            let data = next_payload(&mut records, len);
+            if own {
+                if let Some(client) = self.clients.get(to) {
+                    client.lag.sent(node, data.len());
+                }
+            }
+            let payload = Payload::Caller { key: 0, len: data.len() };
             match burst.pid {
                 Some(pid) => self.deliver(to, &Event::CpgDeliver { node, pid, payload, data: &[data] }),
                 None => self.deliver(to, &Event::EvsDeliver { node, data }),
@@ -318,7 +426,8 @@ impl Server {
     /// Takes a fragment for a client, which gets the message once it is complete.
     #[cold]
     pub fn deliver_fragment(&mut self, to: ClientId, fragment: Fragment, data: &[Body<'_>]) {
-        let (now, stored) = (self.now.system, self.share(fragment.payload, data));
+        let now = self.now.system;
+        let stored = self.share(fragment.payload, data);
         self.expiry.get_or_insert(now + STALE);
         self.clients.stats.events += 1;
         self.clients.with(to, |client| {
@@ -327,7 +436,8 @@ impl Server {
                 Outcome::Incomplete => {}
                 Outcome::Complete(fragments) => {
                     client.backlog.push_message(fragments);
-                    if client.lag.claim(fragment.from.0, fragment.total) {
+                    let is_own = client.lag.claim(fragment.from.0, fragment.total);
+                    if is_own {
                         client.backlog.mark_own(fragment.total.into());
                     }
                     self.monitor.schedule(to, false);
@@ -380,7 +490,10 @@ impl Server {
     /// all recipients would lose the message.
     fn store(&mut self, len: u32, data: &[Body<'_>]) -> Option<Rc<Chunk>> {
         while !self.has_fragment_memory(len.into()) {
-            self.free_memory(BACKLOG_SPARED)?;
+            let relief = self.free_memory(BACKLOG_SPARED);
+            if relief == Relief::Exhausted {
+                return None;
+            }
         }
         let mut chunk = self.pool.allocate(len as usize)?;
         chunk.append(data);
@@ -408,7 +521,9 @@ impl Server {
     /// Whether `len` more bytes fit below `pool_target`. If they do not fit at first, stalled messages are expired.
     fn has_fragment_memory(&mut self, len: u64) -> bool {
         if self.pool.used() + len > self.pool_target() {
-            self.clients.iter_mut().for_each(|client| client.reassembly.expire(self.now.system, true));
+            for client in self.clients.iter_mut() {
+                client.reassembly.expire(self.now.system, true);
+            }
         }
         self.pool.used() + len <= self.pool_target()
     }
@@ -426,25 +541,36 @@ impl Server {
     /// Moves as much as fits from all backlogs into the event queues, even if the copy budget is spent: a long
     /// iteration is better than a lost client. If that frees nothing, it disconnects the client with the largest
     /// backlog, provided that this backlog exceeds `least` bytes. Messages that a client has sent itself do not count
-    /// towards its backlog here. Returns `Some` if it has freed memory or disconnected a client, and `None` if it could
-    /// do neither.
+    /// towards its backlog here.
     #[cold]
-    fn free_memory(&mut self, least: u64) -> Option<()> {
+    fn free_memory(&mut self, least: u64) -> Relief {
         let before = self.pool.used();
         for id in self.clients.ids() {
             self.clients.with(id, |client| client.backlog.drain(|entry| client.connection.push_queued(entry)));
             self.clients.mark_dirty(id);
         }
         if self.pool.used() < before {
-            return Some(());
+            return Relief::Freed;
         }
         let sizes = self.clients.iter().map(|(id, client)| (client.backlog.bytes() - client.backlog.own_bytes(), id));
-        let (bytes, id) = sizes.max().filter(|(bytes, _)| *bytes > least)?;
+        let Some((bytes, id)) = sizes.max() else { return Relief::Exhausted };
+        if bytes <= least {
+            return Relief::Exhausted;
+        }
         let reason = format!(
             "the memory for unread events is exhausted (evensong.ipc_memory_max), and its backlog of {bytes} bytes \
              is the largest"
         );
         self.clients.close(id, Fault::slow(reason));
-        Some(())
+        Relief::Freed
     }
+}
+
+/// Whether a client's event queue is about to fill up, after an event of `len` bytes. Reporting that slows the senders
+/// before the next message has to go through the backlog. The queue is probed only at intervals.
+#[inline(always)]
+fn is_nearly_full(client: &mut Client, len: u32) -> Result<bool, Fault> {
+    let Some(needed) = client.lag.probe(len) else { return Ok(false) };
+    let fits = client.connection.fits(needed)?;
+    Ok(!fits)
 }

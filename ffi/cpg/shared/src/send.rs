@@ -20,27 +20,44 @@ pub unsafe fn mcast_joined<G: Generation>(
     not_joined: Option<Status>,
 ) -> Status {
     catch_panics(|| {
-        with::<G>(handle, |instance| match not_joined.filter(|_| !instance.is_joined()) {
-            Some(error) => error,
+        with::<G>(handle, |instance| {
+            if let Some(error) = not_joined {
+                if !instance.is_joined() {
+                    return error;
+                }
+            }
             // SAFETY: the caller guarantees that the pointers are valid.
-            None => unsafe { mcast(&instance.connection, guarantee, iov, iov_len) },
+            unsafe { mcast(&instance.connection, guarantee, iov, iov_len) }
         })
     })
 }
 
 /// As [`mcast_joined`], on a connection. `number` is the guarantee, a `cpg_guarantee_t` value.
 pub(crate) unsafe fn mcast(connection: &Connection, number: u32, iov: *const libc::iovec, iov_len: usize) -> Status {
-    let send = |message: &[IoSlice<'_>], len: usize| match len > connection.max_atomic() as usize {
-        false => cpg::send(connection, Guarantee::from_c(number), message),
-        true => send_large(connection, Guarantee::from_c(number), message),
+    let send = |message: &[IoSlice<'_>], len: usize| {
+        let guarantee = Guarantee::from_c(number);
+        if len > connection.max_atomic() as usize {
+            return send_large(connection, guarantee, message);
+        }
+        cpg::send(connection, guarantee, message)
     };
     // SAFETY: the caller guarantees that the pointers are valid.
-    unsafe { with_iovecs(iov, iov_len, send) }.err().unwrap_or(Status::Ok)
+    let sent = unsafe { with_iovecs(iov, iov_len, send) };
+    status_of(sent)
 }
 
 /// Sends a message in fragments. That may sleep, which is a cancellation point, so this function disables thread
 /// cancellation through `guard`.
 #[cold]
 fn send_large(connection: &Connection, guarantee: Guarantee, message: &[IoSlice<'_>]) -> Result<(), Status> {
-    to_result(guard(|| cpg::send(connection, guarantee, message).err().unwrap_or(Status::Ok)))
+    let status = guard(|| status_of(cpg::send(connection, guarantee, message)));
+    to_result(status)
+}
+
+#[inline(always)]
+fn status_of(sent: Result<(), Status>) -> Status {
+    match sent {
+        Ok(()) => Status::Ok,
+        Err(status) => status,
+    }
 }
