@@ -31,5 +31,6 @@ pub mod stats;
 pub mod submit;
 pub mod sync;
 pub mod time;
+pub mod transport;
 pub mod votes;
 pub mod wire;

@@ -7,13 +7,15 @@ use std::time::{Duration, Instant};
 use evensong_core::flow::ends_with_token;
 use evensong_core::input::Input;
 use evensong_core::run::Run;
+use evensong_core::time::Instant as CoreInstant;
+use evensong_core::transport::{OffloadGuard, RingLimits, TokenGate};
 
 use super::{send_outbox, Environment, EventLoop};
 use crate::effects::Effects;
 use crate::health::LivenessSign;
 use crate::ipc::{Now, Submitted};
 use crate::log::flight::{trace, Direction, Traffic};
-use crate::net::{Event, OffloadGuard, Outbox, RingLimits, TokenGate, Transport};
+use crate::net::{Event, Outbox, Transport};
 use crate::stats;
 
 /// Most reads from the sockets in one iteration; clients wait meanwhile.
@@ -38,6 +40,9 @@ pub struct Network {
     pub net: Box<dyn Transport>,
     offload: OffloadGuard,
     gate: TokenGate,
+    /// The start of the clock of `offload` and `gate`. Unlike the node's clock, it stops while the host is suspended,
+    /// as the host's queues do.
+    epoch: Instant,
     runs: VecDeque<Run>,
     /// Whether the last read left more datagrams in the sockets.
     more: bool,
@@ -52,17 +57,21 @@ pub struct Network {
 impl Network {
     /// Wraps a transport.
     pub fn new(net: Box<dyn Transport>) -> Network {
-        let (arrived, sent) = (Traffic::default(), Traffic::default());
         Network {
             net,
             offload: OffloadGuard::default(),
             gate: TokenGate::default(),
+            epoch: Instant::now(),
             runs: VecDeque::new(),
             more: false,
             quiet_at: None,
-            arrived,
-            sent,
+            arrived: Traffic::default(),
+            sent: Traffic::default(),
         }
+    }
+
+    fn now(&self) -> CoreInstant {
+        CoreInstant(self.epoch.elapsed().as_nanos() as u64)
     }
 
     /// Sends all frames in `outbox` and empties it.
@@ -71,11 +80,14 @@ impl Network {
             return;
         }
         for (to, run) in outbox.runs() {
-            run.frames().for_each(|frame| self.sent.note(Direction::Out(*to), frame));
+            for frame in run.frames() {
+                self.sent.note(Direction::Out(*to), frame);
+            }
             trace(Direction::Out(*to), run);
             self.gate.on_send(run);
         }
-        self.offload.send(outbox, Instant::now(), |part| {
+        let now = self.now();
+        self.offload.send(outbox, now, |part| {
             let batches = self.net.stats().runs;
             self.net.send(part);
             self.net.stats().runs > batches
@@ -90,7 +102,7 @@ impl Network {
         if self.runs.is_empty() {
             return;
         }
-        let now = Instant::now();
+        let now = self.now();
         // Each batch moves from the front to the back, unless it is a token that must wait.
         for _ in 0..self.runs.len() {
             let Some(run) = self.runs.pop_front() else { break };
@@ -103,18 +115,23 @@ impl Network {
     /// Adds a token that waits for this host's send queue to the received frames, if its wait is over.
     fn release_token(&mut self) {
         if self.gate.deadline().is_some() {
-            let token = self.gate.release(Instant::now(), || self.net.unsent_bytes());
+            let now = self.now();
+            let token = self.gate.release(now, || self.net.unsent_bytes());
             self.runs.extend(token);
         }
     }
 
     /// When a token that waits for this host's send queue must be checked again.
     pub fn token_deadline(&self) -> Option<Instant> {
-        self.gate.deadline()
+        let deadline = self.gate.deadline()?;
+        Some(self.epoch + Duration::from_nanos(deadline.0))
     }
 
     fn poll_event(&mut self) -> Option<Event> {
-        self.net.poll_event().or_else(|| self.offload.poll_event())
+        if let Some(event) = self.net.poll_event() {
+            return Some(event);
+        }
+        self.offload.poll_log().map(Event::Log)
     }
 
     /// When the transport's next timer is due.
@@ -218,8 +235,8 @@ impl<S: Environment> EventLoop<S> {
         if network.runs.is_empty() && !network.is_quiet() {
             network.quiet_at = None;
             network.net.set_members(self.node.members());
-            let rotation_limit = Duration::from_nanos(self.node.rotation_limit().0);
-            network.receive(RingLimits { rotation_limit, members: self.node.token_hops() });
+            let limits = RingLimits { rotation_limit: self.node.rotation_limit(), members: self.node.token_hops() };
+            network.receive(limits);
         }
         network.release_token();
         !network.runs.is_empty()

@@ -10,6 +10,7 @@ use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
 use evensong_core::run::Run;
+use evensong_core::transport::RUN_BYTES;
 use nix::errno::Errno;
 use nix::sys::socket::sockopt::{RcvBufForce, SndBufForce};
 use nix::sys::socket::{sendmsg, setsockopt, ControlMessage, MsgFlags, SockaddrStorage};
@@ -28,8 +29,6 @@ pub const SOCKET_BUFFER: usize = 16 * 136_192;
 const PRIORITY: u32 = 6;
 /// Most frames in one GSO send: the limit of older kernels.
 const RUN_FRAMES: usize = 64;
-/// Most bytes in one GSO send. This fits into both an IPv4 and an IPv6 datagram.
-pub const RUN_BYTES: usize = 65_487;
 
 /// Socket buffer limits in bytes, as the kernel accounts them: per-packet overhead included.
 /// Without `CAP_NET_ADMIN` they are capped at twice `net.core.rmem_max` and `wmem_max`.
@@ -45,12 +44,13 @@ pub struct SocketBuffers {
 /// reports twice the size that it accepted.
 pub fn capped_buffers(granted: SocketBuffers, requested: usize) -> Option<String> {
     let (receive, send) = (granted.receive / 2, granted.send / 2);
-    (receive.min(send) < requested).then(|| {
-        format!(
-            "Socket buffers are capped at {receive} bytes (receive) and {send} bytes (send), which limits the ring's \
-             window. Raise net.core.rmem_max and net.core.wmem_max to {requested}, or grant CAP_NET_ADMIN"
-        )
-    })
+    if receive.min(send) >= requested {
+        return None;
+    }
+    Some(format!(
+        "Socket buffers are capped at {receive} bytes (receive) and {send} bytes (send), which limits the ring's \
+         window. Raise net.core.rmem_max and net.core.wmem_max to {requested}, or grant CAP_NET_ADMIN"
+    ))
 }
 
 /// Sets the DSCP and the priority of a socket's packets.
@@ -191,7 +191,9 @@ impl Port {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
             result => result.inspect_err(|error| log::report_failure(Operation::Receive, error))?,
         };
-        metas[..count].iter().zip(&batch).for_each(|(meta, buffer)| each(meta.addr, &buffer[..meta.len], meta.stride));
+        for (meta, buffer) in metas[..count].iter().zip(&batch) {
+            each(meta.addr, &buffer[..meta.len], meta.stride);
+        }
         Ok(count == BATCH_SIZE)
     }
 
@@ -240,7 +242,9 @@ impl Port {
         if !batching || size == 0 || size > self.segment_max {
             return segments;
         }
-        (segments.count, segments.frames, segments.end) = (0, 0, from);
+        segments.count = 0;
+        segments.frames = 0;
+        segments.end = from;
         let mut room = RUN_BYTES.max(size);
         while let Some(run) = runs.get(segments.end.run) {
             let Position { frame: start, .. } = segments.end;
@@ -253,7 +257,9 @@ impl Port {
             }
             let span = run.span(start..start + frames);
             segments.parts[segments.count] = IoSlice::new(span);
-            (segments.count, segments.frames, room) = (segments.count + 1, segments.frames + frames, room - span.len());
+            segments.count += 1;
+            segments.frames += frames;
+            room -= span.len();
             segments.end = normalized(runs, Position { frame: start + frames, ..segments.end });
             if span.len() < frames * size {
                 break;

@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use evensong_core::run::Run;
+use evensong_core::transport::outbox::count;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 
-use super::outbox::count;
 use super::port::{Destination, Port};
 use super::stats::Stats;
 use crate::failures::Operation;
@@ -56,9 +56,10 @@ impl Sender {
     pub fn send(&mut self, to: &Destination, list: &[&Run], stats: &mut Stats) {
         self.is_drained = false;
         // New frames must not overtake queued ones.
-        let left = match self.waiting.is_empty() {
-            true => self.port.send(to, list, self.batching, stats),
-            false => list.iter().map(|run| (*run).clone()).collect(),
+        let left = if self.waiting.is_empty() {
+            self.port.send(to, list, self.batching, stats)
+        } else {
+            list.iter().map(|run| (*run).clone()).collect()
         };
         if !left.is_empty() {
             self.enqueue(to, left, stats);

@@ -10,9 +10,9 @@ use evensong_core::map::Map;
 use evensong_core::output::{CryptoPhase, LogEvent, SessionStep};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::KnetStats;
+use evensong_core::transport::Outbox;
 use evensong_proto::ids::{LinkId, NodeId};
 
-use super::outbox::Outbox;
 use super::plan::NetConfig;
 use super::port::SocketBuffers;
 use super::route::Route;
@@ -29,7 +29,8 @@ pub trait Transport: AsFd + Debug + Send {
     fn send(&mut self, outbox: &mut Outbox);
 
     /// The bytes that [`send`](Self::send) has taken, and that have not left this host yet. They include the kernel's
-    /// overhead for each packet. Costs a system call for each socket that was used since it was last found empty.
+    /// overhead for each packet. [`evensong_core::transport::unsent`] decides which sockets count. Costs a system call
+    /// for each such socket that was used since it was last found empty.
     fn unsent_bytes(&mut self) -> usize;
 
     /// Appends a bounded batch of received frames. Returns true if more may be waiting.

@@ -10,10 +10,10 @@ use evensong_core::knet::wire::DATA_HEADER;
 use evensong_core::knet::{Batch, PacketKey, Path};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::HandleCounters;
+use evensong_core::transport::RUN_BYTES;
 
 use super::workers::Job;
 use crate::net::crypto::{EnvelopeKey, GcmKey};
-use crate::net::port::RUN_BYTES;
 
 /// Consecutive packets of a batch that have the same sealed size.
 #[derive(Debug)]
@@ -109,7 +109,8 @@ impl Job for Burst {
             let (mut count, mut plain_bytes) = (0, 0);
             for parts in self.parts.chunk_by(|one, next| one.sealer.is_none() && next.sealer.is_none()) {
                 let packets = parts.iter().flat_map(Part::packets).inspect(|(header, payload)| {
-                    (count, plain_bytes) = (count + 1, plain_bytes + header.len() + payload.len());
+                    count += 1;
+                    plain_bytes += header.len() + payload.len();
                 });
                 let Some(sealer) = &parts[0].sealer else {
                     self.key.seal(packets, buffer);
@@ -140,7 +141,7 @@ impl Sealed {
     /// Runs `seal` on the spare capacity of `buffer`. `seal` must return the number of packets and their total size
     /// before sealing.
     pub fn new(key: &EnvelopeKey, buffer: &mut BytesMut, seal: impl FnOnce(&mut BytesMut) -> (u64, usize)) -> Sealed {
-        let start = (!key.is_clear()).then(Instant::now);
+        let start = if key.is_clear() { None } else { Some(Instant::now()) };
         let (count, plain_bytes) = seal(buffer);
         let nanos = start.map(|start| start.elapsed().as_nanos() as u64);
         Sealed { datagrams: buffer.split().freeze(), packets: count, plain_bytes, nanos }

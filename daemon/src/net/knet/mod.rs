@@ -4,7 +4,6 @@
 //! engine. `sockets` binds the links, `settings` translates the configuration, and `messages` formats the log lines.
 //! `transmit` uses `burst` to group packets, and `workers` to seal (encrypt and authenticate) them in parallel.
 
-mod bulk_links;
 mod burst;
 mod messages;
 mod receive;

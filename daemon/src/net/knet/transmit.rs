@@ -10,15 +10,15 @@ use evensong_core::knet::session::Sealer;
 use evensong_core::knet::{Batch, Control, Kind, PacketKey, Path};
 use evensong_core::run::Run;
 use evensong_core::stats::knet::HandleCounters;
-use evensong_proto::ids::LinkId;
+use evensong_core::transport::outbox::count;
+use evensong_core::transport::unsent::BulkLinks;
+use evensong_proto::ids::{LinkId, NodeId};
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags};
 
-use super::bulk_links::BulkLinks;
 use super::burst::{Burst, Sealed};
 use super::workers::Workers;
 use crate::net::crypto::{EnvelopeKey, GcmKey};
-use crate::net::outbox::count;
 use crate::net::port::{Destination, Port};
 use crate::net::sender::Sender;
 use crate::net::Stats;
@@ -86,12 +86,16 @@ impl Transmitter {
     /// Tries GSO again for the segment sizes that the kernel refused. It may accept them after a change of the MTU or
     /// of an interface.
     pub fn retry_offload(&mut self) {
-        self.egress.senders.values_mut().for_each(Sender::retry_offload);
+        for sender in self.egress.senders.values_mut() {
+            sender.retry_offload();
+        }
     }
 
     /// Allows or forbids GSO batches, from the next [`Transmitter::flush`] on.
     pub fn set_batching(&mut self, batching: bool) {
-        self.egress.senders.values_mut().for_each(|sender| sender.set_batching(batching));
+        for sender in self.egress.senders.values_mut() {
+            sender.set_batching(batching);
+        }
     }
 
     /// Queues data until [`Transmitter::flush`].
@@ -129,10 +133,10 @@ impl Transmitter {
         self.bulk_links.end_send();
     }
 
-    /// The bytes of the ring's data that have not left this host on any link yet.
-    pub fn unsent_bytes(&mut self) -> usize {
-        let senders = self.egress.senders.iter_mut().filter(|(link, _)| self.bulk_links.contains(**link));
-        senders.map(|(_, sender)| sender.unsent_bytes()).min().unwrap_or(0)
+    /// The bytes of the ring's data that have not left this host on any link yet. See [`BulkLinks::unsent_bytes`].
+    pub fn unsent_bytes(&mut self, members: &[NodeId], silent_recipients: impl Iterator<Item = NodeId>) -> usize {
+        let held_on = |link| self.egress.senders.get_mut(&link).map(Sender::unsent_bytes);
+        self.bulk_links.unsent_bytes(members, silent_recipients, held_on)
     }
 
     /// Sends datagrams that waited for space in a socket buffer.
@@ -169,7 +173,9 @@ impl Egress {
             stats.lost(Errno::ENETDOWN, count(runs.iter().copied()));
         }
         let errors = stats.all_lost() - lost;
-        let errno = stats.last_error.filter(|_| errors > 0);
-        failures.extend((errors + retries > 0).then_some(Failure { path, kind, errors, retries, errno }));
+        let errno = if errors > 0 { stats.last_error } else { None };
+        if errors + retries > 0 {
+            failures.push(Failure { path, kind, errors, retries, errno });
+        }
     }
 }

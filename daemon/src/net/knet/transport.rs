@@ -157,7 +157,7 @@ impl Knet {
         let Knet { config, epoll, interfaces, transmitter, reports, .. } = self;
         // `in_order` is true if no link has a fault.
         let in_order = self.sockets.check(Binding { config, epoll, interfaces, transmitter, reports });
-        self.check_at = (!in_order).then(|| now + self.config.downcheck);
+        self.check_at = if in_order { None } else { Some(now + self.config.downcheck) };
         self.configure_engine(now);
     }
 
@@ -172,7 +172,8 @@ impl Knet {
     fn drain_engine(&mut self, now: Instant) {
         while let Some(control) = self.engine.poll_control() {
             let size = self.keys.active().overhead().sealed_len(control.packet.len());
-            match (control.kind == Kind::Probe).then(|| self.sockets.route(control.path)).flatten() {
+            let route = if control.kind == Kind::Probe { self.sockets.route(control.path) } else { None };
+            match route {
                 Some((mtu, headers)) if size + headers > mtu as usize => {
                     self.engine.too_big(control.path, mtu, self.clock(now))
                 }
@@ -208,7 +209,8 @@ impl Knet {
     fn report_session(&mut self) {
         let in_use = self.session.is_in_use(&self.engine, &self.keys);
         if std::mem::replace(&mut self.uses_session, in_use) != in_use {
-            self.reports.push(Event::SessionCipher(in_use.then_some(SESSION_CIPHER)));
+            let cipher = if in_use { Some(SESSION_CIPHER) } else { None };
+            self.reports.push(Event::SessionCipher(cipher));
         }
     }
 
@@ -278,7 +280,10 @@ impl Knet {
         let mut reception = Reception { engine, keys, session, counters, frames, now: clock };
         let (mut any, mut more) = (self.receiver.process_deferred(&mut reception), false);
         let behind = self.receiver.has_backlog();
-        for (link, port) in sockets.ports().filter(|_| !behind) {
+        for (link, port) in sockets.ports() {
+            if behind {
+                break;
+            }
             let read = port.read(&mut self.buffers, |from, bytes, stride| {
                 if self.cut_off.contains(&from.ip()) {
                     return;
@@ -335,12 +340,7 @@ impl Transport for Knet {
     }
 
     fn unsent_bytes(&mut self) -> usize {
-        // The copies for a host that is off wait in the socket while the kernel asks for its address. They cannot be
-        // told from the members' copies, for which alone the token may wait.
-        if self.engine.silent_recipients().any(|node| !self.members.contains(&node)) {
-            return 0;
-        }
-        self.transmitter.unsent_bytes()
+        self.transmitter.unsent_bytes(&self.members, self.engine.silent_recipients())
     }
 
     fn receive(&mut self, frames: &mut Vec<Run>) -> bool {
@@ -378,7 +378,8 @@ impl Transport for Knet {
     fn deadline(&self) -> Option<Instant> {
         // The loop must not sleep while events or datagrams are pending, as they can be after a read. `epoch` is in the
         // past, so that deadline is due at once.
-        let events = (!self.reports.is_empty() || self.receiver.has_backlog()).then_some(self.epoch);
+        let is_pending = !self.reports.is_empty() || self.receiver.has_backlog();
+        let events = if is_pending { Some(self.epoch) } else { None };
         let core = self.engine.deadline().into_iter().chain(self.keys.deadline()).min();
         let core = core.map(|due| self.epoch + Duration::from_nanos(due.0));
         [events, core, self.check_at, self.resolve_at].into_iter().flatten().min()
@@ -490,7 +491,8 @@ impl Transport for Knet {
 
     fn clear_knet_stats(&mut self) {
         self.engine.clear_stats();
-        (self.counters.handle, self.receiver.dropped) = Default::default();
+        self.counters.handle = Default::default();
+        self.receiver.dropped = Default::default();
     }
 }
 

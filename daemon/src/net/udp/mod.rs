@@ -17,6 +17,7 @@ use evensong_core::links::Link;
 use evensong_core::map::Map;
 use evensong_core::output::LogLevel;
 use evensong_core::run::Run;
+use evensong_core::transport::outbox::{count, Outbox};
 use evensong_core::wire::status::is_status;
 use evensong_proto::ids::{LinkId, NodeId};
 use evensong_proto::Value;
@@ -29,7 +30,6 @@ use self::ports::Ports;
 use crate::net::buffers::Buffers;
 use crate::net::interface::Interfaces;
 use crate::net::names::{Names, Occasion, RETRY_INTERVAL};
-use crate::net::outbox::{count, Outbox};
 use crate::net::peers::AddressBook;
 use crate::net::plan::{NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Destination, SOCKET_BUFFER};
@@ -104,7 +104,7 @@ impl Udp {
         }
         let mut net = Udp {
             node,
-            discovery: config.discovery.then(|| Discovery::new(node)),
+            discovery: if config.discovery { Some(Discovery::new(node)) } else { None },
             config,
             peers,
             members: Vec::new(),
@@ -139,10 +139,11 @@ impl Udp {
         let guests = self.identities.guests.addresses().iter().filter(|(node, _)| is_guest(node));
         let others = others.chain(guests.map(|(node, address)| (*node, Some(*address))));
         let now: Vec<Link> = others.chain([(self.node, self.peers.own())]).map(link).collect();
-        (now != self.links).then(|| {
-            self.links.clone_from(&now);
-            now
-        })
+        if now == self.links {
+            return None;
+        }
+        self.links.clone_from(&now);
+        Some(now)
     }
 
     /// Brings ids, destinations and sockets in line with the current peers.
@@ -228,7 +229,9 @@ impl Udp {
             return;
         }
         let (unknown, known): (Vec<_>, Vec<_>) = outbox.drain().partition(is_unknown);
-        known.into_iter().for_each(|(to, run)| outbox.push(to, run));
+        for (to, run) in known {
+            outbox.push(to, run);
+        }
         let targets: Vec<Destination> = match &self.ports {
             Some(Ports::Udp { to: group, .. }) => vec![*group],
             _ => self.peers.list().iter().filter(|peer| peer.node == NodeId(0)).filter_map(|peer| peer.to).collect(),
@@ -237,7 +240,9 @@ impl Udp {
         if targets.is_empty() {
             self.stats.lost(Errno::EHOSTUNREACH, count(list.iter().copied()));
         }
-        targets.iter().for_each(|to| self.send_list(NodeId(0), to, &list));
+        for to in &targets {
+            self.send_list(NodeId(0), to, &list);
+        }
     }
 
     /// Where unicast frames for `node` go. It may be a listed node, or a guest: an unlisted node that `identities` has
@@ -329,7 +334,7 @@ impl Udp {
             }
         }
         // While the sockets are open, netlink reports changes, so no timer is needed.
-        self.check_at = self.ports.is_none().then(|| now + self.config.downcheck);
+        self.check_at = if self.ports.is_none() { Some(now + self.config.downcheck) } else { None };
     }
 
     fn open(&mut self, own: IpAddr, index: u32) {
@@ -382,7 +387,8 @@ impl Transport for Udp {
         if peers.own() != self.peers.own() {
             self.close();
         }
-        (self.peers, self.config) = (peers, config);
+        self.peers = peers;
+        self.config = config;
         self.identities.reload();
         self.update_peers();
         self.refresh(now);
@@ -400,7 +406,9 @@ impl Transport for Udp {
         let others = members.iter().filter(|member| **member != self.node);
         if !others.clone().eq(&self.members) {
             self.members = others.copied().collect();
-            self.members.iter().for_each(|member| self.peers.mark_working(*member));
+            for member in &self.members {
+                self.peers.mark_working(*member);
+            }
         }
         self.discovery.as_mut().unwrap_or(&mut self.identities.guests).set_members(members);
     }
@@ -531,7 +539,9 @@ impl Transport for Udp {
         if outbox.is_empty() {
             return;
         }
-        self.ports.iter_mut().for_each(|ports| ports.set_batching(outbox.batching()));
+        if let Some(ports) = &mut self.ports {
+            ports.set_batching(outbox.batching());
+        }
         self.send_to_unknown(outbox);
         if self.ports.is_none() {
             self.stats.lost(Errno::ENETDOWN, outbox.len());

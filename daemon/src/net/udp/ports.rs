@@ -19,6 +19,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd};
 
+use evensong_core::transport::unsent;
 use evensong_proto::ids::NodeId;
 use socket2::Socket;
 
@@ -138,12 +139,11 @@ impl Ports {
         many.into_iter().flatten().chain(one)
     }
 
-    /// The bytes that have not left this host yet. With udpu, only those for `members` count, because frames for a
-    /// host that is down stay in its socket for seconds.
+    /// The bytes that have not left this host yet. With udpu, only those for `members` count.
     pub fn unsent_bytes(&mut self, members: &[NodeId]) -> usize {
         match self {
             Ports::Udpu { to, .. } => {
-                members.iter().map(|member| to.get_mut(member).map_or(0, Sender::unsent_bytes)).sum()
+                unsent::for_members(members, |peer| to.get_mut(&peer).map_or(0, Sender::unsent_bytes))
             }
             Ports::Udp { send, .. } => send.unsent_bytes(),
         }

@@ -1,12 +1,15 @@
 //! Tests [`OffloadGuard`]. The test plays the other members of the ring.
 
 use bytes::Bytes;
-use evensong_core::wire::frame::{hold_cancel, ORDINARY};
 use evensong_proto::cursor::Order;
-use evensong_proto::ids::NodeId;
+use evensong_proto::ids::{NodeId, RingId};
 
 use super::losses::EXCESS_MAX;
+use super::sample::RESENDS_MAX;
 use super::*;
+use crate::seq::Seq;
+use crate::wire::frame::{hold_cancel, Mcast, ORDINARY};
+use crate::wire::token::Token;
 
 const ME: NodeId = NodeId(1);
 const RING: RingId = RingId { rep: ME, seq: 4 };
@@ -32,6 +35,8 @@ struct Harness {
     guard: OffloadGuard,
     seq: Seq,
     hops: Seq,
+    /// The `token_seq` of the last token that the guard has received.
+    received_hops: Seq,
     now: Instant,
     /// False if the configuration or the kernel rules out batches.
     has_gso: bool,
@@ -48,8 +53,19 @@ fn data(first: Seq, count: u32, size: usize) -> Run {
 impl Harness {
     /// Sequence numbers wrap around early in each test.
     fn new() -> Harness {
-        let (guard, seq) = (OffloadGuard::default(), Seq(u32::MAX - 42));
-        Harness { guard, seq, hops: Seq(0), now: Instant::now(), has_gso: true, log: Vec::new() }
+        Harness {
+            guard: OffloadGuard::default(),
+            seq: Seq(u32::MAX - 42),
+            hops: Seq(0),
+            received_hops: Seq(0),
+            now: Instant(0),
+            has_gso: true,
+            log: Vec::new(),
+        }
+    }
+
+    fn wait_ms(&mut self, ms: u64) {
+        self.now = self.now + Span::from_millis(ms);
     }
 
     fn token(&mut self, aru: Seq, requests: &[Seq]) -> Run {
@@ -81,7 +97,9 @@ impl Harness {
     /// sent in batches.
     fn send(&mut self, runs: impl IntoIterator<Item = Run>) -> Vec<(usize, bool)> {
         let (mut outbox, mut parts) = (Outbox::default(), Vec::new());
-        runs.into_iter().for_each(|run| outbox.push(NodeId(0), run));
+        for run in runs {
+            outbox.push(NodeId(0), run);
+        }
         self.guard.send(&mut outbox, self.now, |part| {
             parts.push((part.len(), part.batching()));
             part.clear();
@@ -93,8 +111,9 @@ impl Harness {
 
     fn receive_token(&mut self, aru: Seq, requests: &[Seq]) {
         let token = self.token(aru, requests);
+        self.received_hops = self.hops;
         self.guard.receive(&token, self.now);
-        if let Some(Event::Log(LogEvent { level, text, .. })) = self.guard.poll_event() {
+        if let Some(LogEvent { level, text, .. }) = self.guard.poll_log() {
             self.log.push((level, text));
         }
     }
@@ -107,17 +126,18 @@ impl Harness {
         let token = self.token(self.seq, &[]);
         let batching = self.send([data(first, count, size), token.clone()])[0].1;
         if matches!(fate, Fate::SwitchAway) {
-            (0..RESENDS_MAX).for_each(|_| _ = self.send([token.clone()]));
-            self.now += Duration::from_secs(10);
+            for _ in 0..RESENDS_MAX {
+                self.send([token.clone()]);
+            }
+            self.wait_ms(10_000);
         }
         if matches!(fate, Fate::LostWithToken) {
-            let previous = self.guard.tracker.token.map_or(Seq(0), |(hops, _)| hops);
-            let copy = Token { token_seq: previous, ..Token::first(self.guard.tracker.ring, Seq(0)) };
+            let copy = Token { token_seq: self.received_hops, ..Token::first(RING, Seq(0)) };
             let mut frame = Vec::new();
             copy.encode(NodeId(2), NodeId(1), Order::NATIVE, &mut frame);
             for _ in 0..20 {
                 self.send([token.clone()]);
-                self.now += Duration::from_millis(100);
+                self.wait_ms(100);
                 self.guard.receive(&Run::from(bytes::Bytes::from(frame.clone())), self.now);
             }
         }
@@ -135,7 +155,9 @@ impl Harness {
         if matches!(fate, Fate::RepairedByPeer) {
             self.guard.receive(&data(first, count, size), self.now);
         }
-        (0..2).for_each(|_| self.receive_token(self.seq, &[]));
+        for _ in 0..2 {
+            self.receive_token(self.seq, &[]);
+        }
         batching
     }
 
@@ -213,7 +235,9 @@ fn the_losses_of_several_rings_do_not_add_up() {
     let mut harness = Harness::new();
     for _ in 0..2 * EXCESS_MAX {
         assert!(harness.visit(20, FULL, Fate::LostFrom(0)));
-        harness.guard.tracker.enter(RingId::default());
+        let mut frame = Vec::new();
+        Token::first(RingId { seq: 8, ..RING }, Seq(0)).encode(ME, NodeId(2), Order::NATIVE, &mut frame);
+        harness.send([Bytes::from(frame).into()]);
     }
     assert_eq!(harness.log, []);
 }
@@ -232,7 +256,7 @@ fn a_few_good_batches_do_not_end_a_trial() {
     for seconds in [30, 60, 120] {
         assert!(harness.batches_until_off(27, 2000) < 70);
         assert!(harness.log.last().is_some_and(|(_, text)| text.contains(&format!("in {seconds} s"))));
-        harness.now += Duration::from_secs(seconds);
+        harness.wait_ms(seconds * 1000);
     }
     assert_eq!(harness.log.len(), 3, "{:?}", harness.log);
 }
@@ -260,9 +284,9 @@ fn offload_is_retried_less_and_less_often_until_batches_arrive() {
     let mut harness = Harness::new();
     for seconds in [30, 60, 120, 240, 480, 960, 960] {
         assert_eq!(harness.batches(Fate::LostFrom(0)), EXCESS_MAX);
-        harness.now += Duration::from_secs(seconds - 1);
+        harness.wait_ms((seconds - 1) * 1000);
         assert_eq!(harness.batches(Fate::Arrives), 0);
-        harness.now += Duration::from_secs(1);
+        harness.wait_ms(1000);
     }
     assert_eq!(harness.batches_until_off(0, TRIAL_BATCHES), TRIAL_BATCHES as usize);
     assert_eq!(harness.batches(Fate::LostFrom(0)), EXCESS_MAX);

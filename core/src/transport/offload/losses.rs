@@ -28,7 +28,9 @@ impl Losses {
     }
 
     pub fn add_arrival(&mut self, bytes: usize) {
-        self.arrived += u64::from(bytes >= self.smallest);
+        if bytes >= self.smallest {
+            self.arrived += 1;
+        }
         if self.arrived >= self.lost * ARRIVALS_PER_LOSS {
             *self = Losses::default();
         }

@@ -16,39 +16,39 @@
 #[cfg(test)]
 mod tests;
 
-use std::time::{Duration, Instant};
-
-use evensong_core::run::Run;
-use evensong_core::seq::Seq;
-use evensong_core::wire::token::Token;
 use evensong_proto::ids::RingId;
 
-use super::offload::token;
+use super::headers::token;
+use crate::run::Run;
+use crate::seq::Seq;
+use crate::time::{Instant, Span};
+use crate::wire::token::Token;
 
+const MICROSECOND: u64 = 1000;
 /// The longest wait of one token. It is several times as long as a visit that congestion control allows on 10 Mbit/s.
 /// Short timeouts lower it (see [`RingLimits`]).
-const WAIT_MAX: Duration = Duration::from_millis(200);
+const WAIT_MAX: Span = Span::from_millis(200);
 /// Queued bytes count as stuck if none of them leaves in the time that all of them need at 2 Mbit/s. The time must
 /// depend on their number, because the kernel may release a whole GSO batch at once.
-const TIME_PER_BYTE: Duration = Duration::from_micros(4);
+const TIME_PER_BYTE: Span = Span(4 * MICROSECOND);
 /// The kernel does not report when a socket has become empty, so the gate polls it, at most this often.
-const POLL_MIN: Duration = Duration::from_micros(100);
+const POLL_MIN: Span = Span(100 * MICROSECOND);
 /// A later poll comes after this fraction of the wait so far, which limits both the wake-ups and the link's idle time.
-const POLL_DIVISOR: u32 = 32;
+const POLL_DIVISOR: u64 = 32;
 
 /// The properties of the ring that limit a wait.
 #[derive(Clone, Copy, Debug)]
 pub struct RingLimits {
     /// The timeout that a rotation must stay below: the token timeout, or the lease if that is shorter.
-    pub rotation_limit: Duration,
+    pub rotation_limit: Span,
     /// The number of members through which the token circulates.
     pub members: usize,
 }
 
 impl RingLimits {
     /// Even if the token waits at every member, a rotation uses only a quarter of its limit for that.
-    fn longest_wait(self) -> Duration {
-        let members = self.members.max(1) as u32;
+    fn longest_wait(self) -> Span {
+        let members = self.members.max(1) as u64;
         WAIT_MAX.min(self.rotation_limit / 4 / members)
     }
 }
@@ -71,7 +71,7 @@ struct Forwarded {
 struct Wait {
     token: Run,
     since: Instant,
-    longest: Duration,
+    longest: Span,
     /// The smallest number of unsent bytes so far, and when it was first seen.
     least: usize,
     least_at: Instant,
@@ -80,7 +80,8 @@ struct Wait {
 
 /// Decides when the node gets a received token.
 ///
-/// The argument `unsent` of its methods returns the bytes that are still queued in this host.
+/// The argument `unsent` of its methods returns the bytes that are still queued in this host, as the rules of
+/// [`unsent`](super::unsent) count them.
 #[derive(Debug, Default)]
 pub struct TokenGate {
     forwarded: Option<Forwarded>,
@@ -172,10 +173,10 @@ impl TokenGate {
             wait.least_at = now;
         }
 
-        let moving = u32::try_from(unsent.saturating_sub(self.stuck)).unwrap_or(u32::MAX);
+        let moving = unsent.saturating_sub(self.stuck) as u64;
         let stall_timeout = (TIME_PER_BYTE * moving).min(wait.longest / 2);
-        let waited = now - wait.since;
-        if now - wait.least_at >= stall_timeout {
+        let waited = now.since(wait.since);
+        if now.since(wait.least_at) >= stall_timeout {
             // This is also the normal end, at which no moving bytes remain and the timeout is zero.
             self.stuck = unsent;
         } else if waited < wait.longest {

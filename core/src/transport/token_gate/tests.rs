@@ -7,7 +7,7 @@ use evensong_proto::ids::NodeId;
 use super::*;
 
 const RING: RingId = RingId { rep: NodeId(1), seq: 4 };
-const LIMITS: RingLimits = RingLimits { rotation_limit: Duration::from_secs(3), members: 3 };
+const LIMITS: RingLimits = RingLimits { rotation_limit: Span::from_millis(3000), members: 3 };
 /// The frames of one visit.
 const VISIT: u32 = 40;
 /// The kernel memory of one small packet.
@@ -24,8 +24,8 @@ fn no_query() -> usize {
 }
 
 /// A queue of `bytes` that sends 10 bytes per microsecond, until only `stuck` bytes remain.
-fn draining(bytes: usize, stuck: usize) -> impl Fn(Duration) -> usize {
-    move |elapsed| bytes.saturating_sub(10 * elapsed.as_micros() as usize) + stuck
+fn draining(bytes: usize, stuck: usize) -> impl Fn(Span) -> usize {
+    move |elapsed| bytes.saturating_sub(10 * (elapsed.0 / MICROSECOND) as usize) + stuck
 }
 
 struct Harness {
@@ -37,7 +37,7 @@ struct Harness {
 
 impl Harness {
     fn new() -> Harness {
-        Harness { gate: TokenGate::default(), token: Token::first(RING, Seq(0)), limits: LIMITS, now: Instant::now() }
+        Harness { gate: TokenGate::default(), token: Token::first(RING, Seq(0)), limits: LIMITS, now: Instant(0) }
     }
 
     /// Forwards the token after a visit. Returns it as it comes back, if a member lacks the last `missing` frames.
@@ -56,16 +56,16 @@ impl Harness {
 
     /// Plays a rotation, and returns for how many milliseconds the token has waited. `queue` gets the time since the
     /// token's return.
-    fn wait(&mut self, missing: u32, queue: impl Fn(Duration) -> usize) -> u128 {
+    fn wait(&mut self, missing: u32, queue: impl Fn(Span) -> usize) -> u64 {
         let token = self.rotate(missing);
         let start = self.now;
-        let mut released = self.admit(&token, || queue(Duration::ZERO));
+        let mut released = self.admit(&token, || queue(Span::ZERO));
         while let Some(deadline) = self.gate.deadline() {
             self.now = deadline;
-            released = self.gate.release(deadline, || queue(deadline - start));
+            released = self.gate.release(deadline, || queue(deadline.since(start)));
         }
         assert_eq!(released, Some(token));
-        (self.now - start).as_millis()
+        self.now.since(start).as_millis()
     }
 }
 
@@ -90,7 +90,7 @@ fn a_token_that_has_overtaken_frames_waits_until_they_have_left() {
 
 #[test]
 fn a_token_waits_for_a_batch_that_leaves_as_a_whole() {
-    let batch = |elapsed: Duration| if elapsed.as_millis() < 52 { 65_000 } else { 0 };
+    let batch = |elapsed: Span| if elapsed.as_millis() < 52 { 65_000 } else { 0 };
     assert!((52..=54).contains(&Harness::new().wait(VISIT, batch)));
 }
 
@@ -112,7 +112,7 @@ fn packets_for_a_dead_host_delay_only_one_token() {
 fn the_waits_of_all_members_stay_far_below_the_rotation_limit() {
     for (timeout_ms, members, expected) in [(3000, 3, 200..=207), (400, 5, 20..=21)] {
         let mut harness = Harness::new();
-        harness.limits = RingLimits { rotation_limit: Duration::from_millis(timeout_ms), members };
+        harness.limits = RingLimits { rotation_limit: Span::from_millis(timeout_ms), members };
         // The bytes were still moving at the first token's release, so the second token waits too.
         for _ in 0..2 {
             let waited = harness.wait(VISIT, draining(4_000_000, 0));
