@@ -1,5 +1,9 @@
 //! A simulated machine: its daemon, its clock, its persistent state and its packet queues.
 
+pub mod neighbours;
+pub mod offload;
+pub mod stack;
+
 use std::collections::VecDeque;
 
 use bytes::Bytes;
@@ -11,6 +15,7 @@ use evensong_core::run::Run;
 use evensong_core::time::Instant;
 use evensong_proto::ids::NodeId;
 
+use self::stack::Stack;
 use crate::check::Checker;
 use crate::contract::Libknet;
 use crate::faults::Trap;
@@ -143,6 +148,8 @@ pub struct Host {
     pub inbox_bytes: usize,
     /// Frames dropped because the receive buffer was full.
     pub overruns: u64,
+    /// Its network stack, if a script models that. [`Host::stack`] keeps it in step with the daemon.
+    pub(crate) stack: Option<Box<Stack>>,
     /// Its link to the switch.
     pub uplink: Shaper,
     /// The switch port that leads to it.
@@ -192,6 +199,23 @@ impl Host {
         self.daemon.as_mut()?.libknet.as_mut()
     }
 
+    /// Its network stack, if a script models that.
+    pub fn stack(&mut self) -> Option<&mut Stack> {
+        let stack = self.stack.as_deref_mut()?;
+        stack.follow(self.life);
+        Some(stack)
+    }
+
+    /// When a token that waits in the gate of its stack must be checked again.
+    pub(crate) fn gate_deadline(&mut self) -> Option<Instant> {
+        self.stack()?.rules.gate.deadline()
+    }
+
+    /// Whether the host has lost power, and has not started again.
+    pub(crate) fn is_off(&self) -> bool {
+        self.daemon.is_none() && self.lost_power_at.is_some() && self.lost_power_at == self.ended_at
+    }
+
     /// A machine that was never started.
     pub fn new(id: NodeId, clock: Clock, slow: u64) -> Host {
         Host {
@@ -218,6 +242,7 @@ impl Host {
             inbox: VecDeque::new(),
             inbox_bytes: 0,
             overruns: 0,
+            stack: None,
             uplink: Shaper::default(),
             port: Shaper::default(),
             outbox: VecDeque::new(),

@@ -1,5 +1,5 @@
-//! Bandwidth: a token bucket with a finite FIFO queue, like Linux's `tbf`. Each host has one for its uplink and one
-//! for the switch port that leads to it.
+//! Bandwidth: a token bucket with a finite queue, like Linux's `tbf`. Each host has one for its uplink and one for the
+//! switch port that leads to it.
 
 use std::collections::VecDeque;
 
@@ -35,6 +35,21 @@ pub enum Side {
     Port,
 }
 
+/// The order in which a queue sends its frames. A *flow* is the frames that have the same receivers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Discipline {
+    /// The order of their arrival.
+    #[default]
+    Fifo,
+    /// The flows take turns, as in Linux's `fq_codel`.
+    Fair,
+    /// The flow to one host goes before all others.
+    Priority {
+        /// That host.
+        host: usize,
+    },
+}
+
 /// A frame in a queue.
 #[derive(Debug)]
 pub struct Queued {
@@ -45,7 +60,7 @@ pub struct Queued {
 }
 
 impl Queued {
-    fn wire_bytes(&self) -> u64 {
+    pub(crate) fn wire_bytes(&self) -> u64 {
         self.frame.len() as u64 + HEADERS
     }
 }
@@ -55,10 +70,14 @@ impl Queued {
 pub struct Shaper {
     /// Its capacity, or `None` if it is unlimited. A change also applies to the frames that are queued.
     pub shape: Option<Shape>,
+    /// The order of its queue.
+    pub discipline: Discipline,
     /// Frames that found the queue full.
     pub dropped: u64,
     frames: VecDeque<Queued>,
     bytes: u64,
+    /// In a fair queue, the flows in the order of their latest turns.
+    served: Vec<Vec<usize>>,
     /// When the bucket has enough tokens for the frame at the head.
     head_ready_at: u64,
 }
@@ -74,6 +93,11 @@ impl Shaper {
         self.bytes
     }
 
+    /// The frames in the queue.
+    pub(crate) fn frames(&self) -> impl Iterator<Item = &Queued> {
+        self.frames.iter()
+    }
+
     /// Queues or drops a frame. If it is now at the head, returns when it departs.
     pub fn push(&mut self, queued: Queued, now: u64) -> Option<u64> {
         if self.shape.is_some_and(|shape| self.bytes + queued.wire_bytes() > shape.queue) {
@@ -82,14 +106,36 @@ impl Shaper {
         }
         self.bytes += queued.wire_bytes();
         self.frames.push_back(queued);
-        (self.frames.len() == 1).then(|| self.start_head(now)).flatten()
+        if self.frames.len() > 1 {
+            return None;
+        }
+        self.start_head(now)
     }
 
     /// The frame that departs now, and when the next one does.
     pub fn pop(&mut self, now: u64) -> (Queued, Option<u64>) {
         let queued = self.frames.pop_front().expect("a departure is planned only for a queued frame");
         self.bytes -= queued.wire_bytes();
+        self.choose_head(&queued.to);
         (queued, self.start_head(now))
+    }
+
+    /// Moves the frame that departs next to the head, after a frame of the flow `departed` has left.
+    fn choose_head(&mut self, departed: &[usize]) {
+        let next = match self.discipline {
+            Discipline::Fifo => return,
+            Discipline::Priority { host } => self.frames.iter().position(|queued| queued.to == [host]),
+            Discipline::Fair => {
+                self.served.retain(|flow| flow != departed);
+                self.served.push(departed.to_vec());
+                // A flow that has had no turn yet has no position, and so goes first.
+                let latest_turn = |index: &usize| self.served.iter().position(|flow| *flow == self.frames[*index].to);
+                (0..self.frames.len()).min_by_key(latest_turn)
+            }
+        };
+        let Some(index) = next else { return };
+        let head = self.frames.remove(index).expect("the index must be in the queue");
+        self.frames.push_front(head);
     }
 
     fn start_head(&mut self, now: u64) -> Option<u64> {

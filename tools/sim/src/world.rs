@@ -4,6 +4,8 @@
 //! Throughout the simulator, a host is identified by its index in [`World::hosts`], often named `at`. Where an event is
 //! scheduled or taken from the queue, `at` can be its time instead.
 
+mod transport;
+
 use bytes::Bytes;
 use evensong_core::config::TotemConfig;
 use evensong_core::input::Input;
@@ -300,9 +302,16 @@ impl World {
 
     /// Sends a frame or a knet datagram through a host's uplink to one other host.
     fn emit(&mut self, at: usize, to: usize, frame: Bytes) {
-        match self.hosts[at].uplink.is_transparent() {
-            true => self.propagate(at, to, &frame),
-            false => self.enqueue(at, Side::Uplink, Queued { frame, to: vec![to] }),
+        if self.hosts[to].is_off() {
+            if let Some(stack) = self.hosts[at].stack() {
+                stack.neighbours.hold(to, Queued { frame, to: vec![to] }, self.now);
+                return;
+            }
+        }
+        if self.hosts[at].uplink.is_transparent() {
+            self.propagate(at, to, &frame);
+        } else {
+            self.enqueue(at, Side::Uplink, Queued { frame, to: vec![to] });
         }
     }
 
@@ -318,7 +327,11 @@ impl World {
             self.queue.push(at, Event::Departure { host, side });
         }
         match side {
-            Side::Uplink => to.into_iter().for_each(|to| self.propagate(host, to, &frame)),
+            Side::Uplink => {
+                for receiver in to {
+                    self.propagate(host, receiver, &frame);
+                }
+            }
             Side::Port => self.on_packet(host, frame),
         }
     }
@@ -343,13 +356,13 @@ impl World {
             (Input::Packet { bytes }, Some(knet), Some(endpoint)) => {
                 let datagram = Datagram(bytes);
                 match endpoint.receive(&datagram, &knet.file, now) {
-                    Ok(Some(frame)) => self.feed(at, Input::Packet { bytes: self.hosts[at].strip_extensions(frame) }),
+                    Ok(Some(frame)) => self.admit(at, Input::Packet { bytes: self.hosts[at].strip_extensions(frame) }),
                     Ok(None) => {}
                     Err(rejected) => self.note(&format!("{}: knet: {rejected}", self.hosts[at].id.0)),
                 }
                 self.poll_knet(at);
             }
-            (input, ..) => self.feed(at, input),
+            (input, ..) => self.admit(at, input),
         }
     }
 
@@ -440,17 +453,23 @@ impl World {
     /// Sends the frames that a daemon queued while it was paused, if it has resumed.
     fn flush_outbox(&mut self, at: usize) {
         while self.hosts[at].busy_until <= self.now {
-            let Some((to, frame)) = self.hosts[at].outbox.pop_front() else { return };
+            let Some((to, frame)) = self.hosts[at].outbox.pop_front() else { break };
             self.transmit(at, to, &frame);
         }
+        self.flush_stack(at);
     }
 
-    /// Sends a frame to the node `to`; node id 0 stands for all other hosts. Without knet, the frame is sent only to
-    /// hosts that are in the sender's nodelist and have the sender in theirs.
+    /// Sends a frame to the node `to`; node id 0 stands for all other hosts.
     fn transmit(&mut self, at: usize, to: NodeId, frame: &Bytes) {
         let now = self.local(at);
         self.replays.record(self.host_of(to), frame);
-        self.witness.iter_mut().for_each(|witness| witness.on_frame(self.now));
+        if let Some(witness) = &mut self.witness {
+            witness.on_frame(self.now);
+        }
+        if let Some(stack) = self.hosts[at].stack() {
+            stack.push(to, frame.clone().into());
+            return;
+        }
         if self.hosts[at].libknet().is_some() {
             return Libknet::send(self, at, to, frame);
         }
@@ -459,9 +478,8 @@ impl World {
             return self.flush_knet(at);
         }
         let mut shaped = Vec::new();
-        for (other, id) in self.options.ids.iter().enumerate() {
-            let reaches = self.lists[at][other] && self.lists[other][at];
-            if other != at && reaches && (to.0 == 0 || to.0 == *id) {
+        for other in 0..self.hosts.len() {
+            if self.is_receiver(at, to, other) {
                 if self.hosts[at].uplink.is_transparent() {
                     self.network.send(&mut self.queue, self.now, at, other, frame);
                 } else {
@@ -474,8 +492,17 @@ impl World {
         }
     }
 
+    /// Whether the host `other` gets a frame that the host `at` sends to the node `to` without knet. Each of the two
+    /// hosts must be in the nodelist of the other.
+    fn is_receiver(&self, at: usize, to: NodeId, other: usize) -> bool {
+        let are_listed = self.lists[at][other] && self.lists[other][at];
+        let is_addressed = to.0 == 0 || to.0 == self.options.ids[other];
+        other != at && are_listed && is_addressed
+    }
+
     fn on_tick(&mut self, at: usize) {
         let host = &mut self.hosts[at];
+        let gate_deadline = host.gate_deadline();
         let next_poll_at = host.next_poll(self.now);
         let Some(daemon) = &mut host.daemon else { return };
         if daemon.tick_at != self.now {
@@ -489,7 +516,7 @@ impl World {
         }
         let now = Instant(host.clock.local(self.now));
         let is_due = |deadline: Option<Instant>| deadline.is_some_and(|deadline| now >= deadline);
-        if !is_due(daemon.deadline()) {
+        if !is_due(daemon.deadline()) && !is_due(gate_deadline) {
             return self.plan_tick(at);
         }
         self.same_instant += 1;
@@ -505,12 +532,14 @@ impl World {
             self.feed(at, Input::Tick);
         }
         self.poll_knet(at);
+        self.release_token(at);
     }
 
     fn plan_tick(&mut self, at: usize) {
         let host = &mut self.hosts[at];
+        let gate_deadline = host.gate_deadline();
         let Some(daemon) = &mut host.daemon else { return };
-        let Some(deadline) = daemon.deadline() else { return };
+        let Some(deadline) = daemon.deadline().into_iter().chain(gate_deadline).min() else { return };
         let when = host.clock.instant(deadline.0).max(self.now);
         if when < daemon.tick_at {
             daemon.tick_at = when;
@@ -625,18 +654,22 @@ impl World {
     /// Carries out a node's outputs and plans its next tick.
     fn drain(&mut self, at: usize) {
         // Checking the node's invariants after every call would cost more than the run itself under load.
-        if let Some(daemon) = self.hosts[at].daemon.as_ref().filter(|_| self.events.is_multiple_of(self.check_every)) {
-            daemon.node.check();
+        if self.events.is_multiple_of(self.check_every) {
+            if let Some(daemon) = &self.hosts[at].daemon {
+                daemon.node.check();
+            }
         }
         self.follow_marks(at);
         let mut burst = Vec::new();
         while let Some(output) = self.hosts[at].daemon.as_mut().and_then(|daemon| daemon.node.poll_output()) {
             match output {
                 // Split the batch, so that a fault can be injected between any two frames.
-                Output::Send { to, frames } => frames.frames().for_each(|frame| {
-                    let frames = Box::new(frames.bytes().slice_ref(frame).into());
-                    self.carry_out(at, Output::Send { to, frames });
-                }),
+                Output::Send { to, frames } => {
+                    for frame in frames.frames() {
+                        let frames = Box::new(frames.bytes().slice_ref(frame).into());
+                        self.carry_out(at, Output::Send { to, frames });
+                    }
+                }
                 Output::BurstDeliver { to, node, pid, own } => {
                     assert_eq!(own, to == self.clients[self.submitted.sender].id, "`own` must mark the sender's copy");
                     burst.push((to, node, pid));
@@ -648,6 +681,7 @@ impl World {
                 return;
             }
         }
+        self.flush_stack(at);
         if !burst.is_empty() {
             self.deliver_burst(at, &burst);
         }
@@ -742,11 +776,15 @@ impl World {
             Payload::Caller { key, len } => &submitted[key as usize..][..len as usize],
             Payload::Frame { .. } => daemon.node.payload(payload),
         };
-        if let Some(text) = trace.is_enabled().then(|| crate::describe::output(&output, bytes)).flatten() {
-            trace.line(self.now, &format!("{}: -> {text}", host.id.0));
+        if trace.is_enabled() {
+            if let Some(text) = crate::describe::output(&output, bytes) {
+                trace.line(self.now, &format!("{}: -> {text}", host.id.0));
+            }
         }
         let number = |client: ClientId| daemon.clients[client.0 as usize - 1];
-        self.witness.iter_mut().for_each(|witness| witness.on_output(at, &output, self.now));
+        if let Some(witness) = &mut self.witness {
+            witness.on_output(at, &output, self.now);
+        }
         if let Output::CpgDeliver { to, payload, .. } | Output::EvsDeliver { to, payload, .. } = output {
             if let Some(program) = self.clients[number(to) as usize].program {
                 self.workload.deliver(program, bytes(payload), self.now);
