@@ -5,6 +5,7 @@
 //! on all nodes. An `incapable` host runs a release that ignores holds.
 
 use evensong_core::config::ReaderLimits;
+use evensong_core::input::Input;
 use evensong_core::time::Span;
 use evensong_sim::knet::{over_knet, KnetOptions};
 use evensong_sim::options::Options;
@@ -241,9 +242,33 @@ fn a_hold_ends_when_its_reader_exits_or_leaves() {
 
 #[test]
 #[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
+fn only_the_messages_of_a_stopping_node_pass_a_hold() {
+    let sender = |host| Spec { count: 100, ..Spec::sender(host, 1, 500, 10_000) };
+    let options = Options { steady: false, ..with_small_limits(&[stalled(900), sender(0), sender(2)]) };
+    let mut scenario = Scenario::loaded(options, 400);
+    let stopping_sent = scenario.program(1).stats.sent;
+    let staying_sent = scenario.program(2).stats.sent;
+    assert!(stopping_sent < 100 && staying_sent < 100, "the hold must block both senders");
+
+    scenario.world.feed(0, Input::Drain);
+    scenario.run(50);
+    assert!(has_holds(&scenario, 0));
+    assert_eq!(scenario.program(1).stats.sent, 100);
+    assert_eq!(scenario.program(2).stats.sent, staying_sent);
+    assert!(scenario.world.hosts[0].daemon.as_ref().is_some_and(|daemon| daemon.node.is_flushed()));
+
+    scenario.stop(0);
+    scenario.run(1000);
+    assert_eq!(scenario.program(0).unread.level().read, 2_000_000, "the reader must get every message");
+    scenario.end();
+}
+
+#[test]
+#[cfg_attr(unoptimized, ignore = "needs an optimized build: make sim-check")]
 fn a_hold_ends_with_a_partition_and_returns_with_the_merge() {
     let mut options = with_small_limits(&[stalled(60_000), Spec::sender(0, 1, 200, 10_000)]);
-    (options.steady, options.readers.timeout) = (false, Span::from_millis(60_000));
+    options.steady = false;
+    options.readers.timeout = Span::from_millis(60_000);
     let mut scenario = Scenario::loaded(options, 1000);
     assert!(has_holds(&scenario, 0));
     scenario.part(&[&[0, 2], &[1]]);
