@@ -14,6 +14,8 @@ rm -rf "$tree"
 mkdir -p "$tree"
 git ls-files -z --cached --others --exclude-standard -- . ':!core/src' | xargs -0 cp -a --parents -t "$tree"
 git archive "$release" core/src | tar -x -m -C "$tree"
+# The simulator needs this module in order to compile, but only scripted tests run it.
+cp -R core/src/transport "$tree/core/src"
 patch -s -p1 -d "$tree" <"$baseline/core.patch"
 
 # That core breaks promises, for which a campaign exits with 10.

@@ -27,7 +27,7 @@ const CORE: &[&str] = &[
     "input+output+frames+submit",
     "stats",
     "ring sync service knet",
-    "flow",
+    "flow transport",
     "node",
 ];
 const RING: &[&str] = &[
