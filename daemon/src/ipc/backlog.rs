@@ -26,6 +26,9 @@ const LENGTH: usize = size_of::<u32>();
 /// Set in the length of a record whose body is shared.
 const SHARED: u32 = 1 << 31;
 
+/// A copy of an event's message that the backlogs of several clients share, if the server has made one.
+pub type SharedBody<'a> = Option<&'a Rc<Chunk>>;
+
 /// An entry on its way from the backlog to the event queue.
 #[derive(Clone, Copy, Debug)]
 pub enum Queued<'a> {
@@ -49,8 +52,6 @@ pub struct Backlog {
     entries: VecDeque<Entry>,
     /// The shared bodies of the stored records, in order.
     bodies: VecDeque<Rc<Chunk>>,
-    /// The shared body for the next record. See `share`.
-    next_body: Option<Rc<Chunk>>,
     events: usize,
     record_bytes: u64,
     fragment_bytes: u64,
@@ -73,16 +74,16 @@ impl Backlog {
         self.events
     }
 
-    /// Whether the next event may go straight to the event queue: the backlog has no events, and `share` has set no
-    /// body.
+    /// Whether it has no events.
     pub fn is_empty(&self) -> bool {
-        self.events == 0 && self.next_body.is_none()
+        self.events == 0
     }
 
-    /// Sets a shared copy of the next message. While one is set, `is_empty` is false, so the next event goes to the
-    /// backlog. Its record refers to `body` instead of holding a copy.
-    pub fn share(&mut self, body: Option<Rc<Chunk>>) {
-        self.next_body = body;
+    /// Whether an event may go straight to the event queue. It must not overtake the backlog. And if its message has a
+    /// `shared` copy, the server has no time left for another one.
+    #[inline]
+    pub fn may_bypass(&self, shared: SharedBody<'_>) -> bool {
+        self.is_empty() && shared.is_none()
     }
 
     /// Bytes of all events.
@@ -104,7 +105,10 @@ impl Backlog {
     pub fn mark_own(&mut self, bytes: u64) {
         self.own_bytes += bytes;
         match self.own.back_mut() {
-            Some((end, own)) if *end / STRETCH == self.pushed / STRETCH => (*end, *own) = (self.pushed, *own + bytes),
+            Some((end, own)) if *end / STRETCH == self.pushed / STRETCH => {
+                *end = self.pushed;
+                *own += bytes;
+            }
             _ => self.own.push_back((self.pushed, bytes)),
         }
     }
@@ -114,12 +118,12 @@ impl Backlog {
         *self = Backlog::new(self.pool.clone());
     }
 
-    /// Appends one record that consists of `head` and `body`.
-    pub fn push(&mut self, head: &[u8], body: &[Body<'_>]) -> Result<(), Fault> {
+    /// Appends one record that consists of `head` and `body`. The record refers to `shared` instead of copying `body`.
+    pub fn push(&mut self, head: &[u8], body: &[Body<'_>], shared: SharedBody<'_>) -> Result<(), Fault> {
         let len = head.len() + body.iter().map(|part| part.len() as usize).sum::<usize>();
         // The shared copy is used only if it is the body of this record. That is not so for a message in a zero-copy
         // buffer, whose record holds only the offset of the buffer.
-        let shared = self.next_body.take().filter(|shared| head.len() + shared.len() == len);
+        let shared = shared.filter(|shared| head.len() + shared.len() == len);
         let (stored, flag, body) = if shared.is_some() { (head.len(), SHARED, &[][..]) } else { (len, 0, body) };
         let size = LENGTH + stored;
         if !matches!(self.entries.back(), Some(Entry::Records(chunk, _)) if chunk.free() >= size) {
@@ -141,7 +145,7 @@ impl Backlog {
             chunk.append(&[Body::of_slice(&(stored as u32 | flag).to_ne_bytes()), Body::of_slice(head)]);
             chunk.append(body);
         }
-        self.bodies.extend(shared);
+        self.bodies.extend(shared.cloned());
         self.events += 1;
         self.record_bytes += len as u64;
         self.pushed += len as u64;
@@ -211,12 +215,13 @@ mod tests {
         let sizes = [1, 30_000, 7, CHUNK * 2, 100].repeat(8);
         let records: Vec<Vec<u8>> = (0..).zip(sizes).map(|(byte, len)| vec![byte; len]).collect();
         for record in &records {
+            let mut shared = None;
             if record.len() == 30_000 {
                 let mut body = pool.allocate(record.len()).expect("memory");
                 body.append(&[Body::of_slice(&record[1..])]);
-                backlog.share(Some(Rc::new(body)));
+                shared = Some(Rc::new(body));
             }
-            backlog.push(&record[..1], &[Body::of_slice(&record[1..])]).expect("memory");
+            backlog.push(&record[..1], &[Body::of_slice(&record[1..])], shared.as_ref()).expect("memory");
             if record.len() > CHUNK {
                 backlog.mark_own(record.len() as u64);
             }

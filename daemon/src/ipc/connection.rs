@@ -15,7 +15,7 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::{CpgConfchg, Payload, Reply, Request, TotemConfchg};
 use evensong_shm::Body;
 
-use super::backlog::{Backlog, Queued};
+use super::backlog::{Backlog, Queued, SharedBody};
 use super::burst::Burst;
 use super::fault::Fault;
 
@@ -224,8 +224,8 @@ pub trait Connection: Debug {
     /// Reports the nodes' addresses before each [`Event::EvsConfchg`], for dialects that identify nodes by address.
     fn set_addresses(&mut self, _addresses: &[(NodeId, IpAddr)]) {}
 
-    /// Encodes an event into the event queue or, if that is full or `backlog` is not empty, into `backlog`.
-    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault>;
+    /// Encodes an event into the event queue or, if that is full or [`Backlog::may_bypass`] forbids it, into `backlog`.
+    fn push(&mut self, event: &Event<'_>, shared: SharedBody<'_>, backlog: &mut Backlog) -> Result<(), Fault>;
 
     /// Moves an entry of the backlog into the event queue; false if it does not fit yet.
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault>;

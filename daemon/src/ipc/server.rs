@@ -12,6 +12,7 @@ use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, Service, Status, TotemConfchg};
 use evensong_shm::Body;
 
+use super::backlog::SharedBody;
 use super::budget::CopyBudget;
 use super::burst::{next_payload, Burst};
 use super::chunk::{Chunk, Pool};
@@ -281,13 +282,7 @@ impl Server {
     fn deliver_shared(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
         let fits_in_pool = self.pool.used() + u64::from(payload.len()) <= self.pool_target();
         let body = if fits_in_pool { self.share(payload, event.message()) } else { None };
-        if let Some(client) = self.clients.get(to) {
-            client.backlog.share(body);
-        }
-        self.deliver(to, event);
-        if let Some(client) = self.clients.get(to) {
-            client.backlog.share(None);
-        }
+        self.deliver_event(to, event, body.as_ref());
     }
 
     /// The copy of a payload that all its recipients share. The first recipient's call makes it.
@@ -305,6 +300,12 @@ impl Server {
     /// Delivers an event.
     #[inline(always)]
     pub fn deliver(&mut self, to: ClientId, event: &Event<'_>) {
+        self.deliver_event(to, event, None);
+    }
+
+    /// Delivers an event. If its message has a `shared` copy, the event goes to the backlog and refers to that copy.
+    #[inline(always)]
+    fn deliver_event(&mut self, to: ClientId, event: &Event<'_>, shared: SharedBody<'_>) {
         let (origin, len) = match *event {
             Event::CpgDeliver { node, payload, .. } => (Some(node), payload.len()),
             Event::EvsDeliver { node, data } => (Some(node), data.len()),
@@ -313,7 +314,7 @@ impl Server {
         let placement = self.clients.with(to, |client| {
             let before = client.backlog.bytes();
             client.counters.events += 1;
-            client.connection.push(event, &mut client.backlog)?;
+            client.connection.push(event, shared, &mut client.backlog)?;
             let queued = client.backlog.bytes() - before;
             let is_own = match origin {
                 Some(origin) => client.lag.claim(origin, len),

@@ -15,7 +15,7 @@ use evensong_proto::ids::{ClientId, GroupName, NodeId};
 use evensong_proto::{Guarantee, Part, Payload, Reply, Request, Service, Status};
 use evensong_shm::Body;
 
-use super::backlog::{Backlog, Queued};
+use super::backlog::{Backlog, Queued, SharedBody};
 use super::connection::{BacklogState, Connection, Incoming, QueueLevel};
 use super::fault::{Fault, FaultKind};
 use super::reassembly::RESERVED;
@@ -78,14 +78,14 @@ impl Connection for InMemory {
         Ok(())
     }
 
-    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+    fn push(&mut self, event: &Event<'_>, shared: SharedBody<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
         let Event::CpgDeliver { data, .. } = event else { return Ok(()) };
         let mut record = Vec::new();
         data.iter().for_each(|part| part.append_to(&mut record));
-        if backlog.is_empty() && self.push_queued(Queued::Record(&record, &[]))? {
+        if backlog.may_bypass(shared) && self.push_queued(Queued::Record(&record, &[]))? {
             return Ok(());
         }
-        backlog.push(&[], data)
+        backlog.push(&[], data, shared)
     }
 
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {

@@ -21,7 +21,7 @@ use super::notifier::Notifier;
 use super::quota::Quota;
 use super::requests::RequestQueue;
 use super::wakeup::Wakeup;
-use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backlog::{Backlog, Queued, SharedBody};
 use crate::ipc::burst::Burst;
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Leave, Liveness, Load, Loopback, QueueLevel};
 use crate::ipc::fault::Fault;
@@ -169,7 +169,7 @@ impl Connection for NativeConnection {
         // If the message was copied or dropped rather than delivered in place, an event returns its zero-copy buffer to
         // the client.
         let Some(ZeroCopy { at, len, .. }) = self.zero_copy.take() else { return Ok(()) };
-        self.events.push_record(&self.memory, event::loan_back(at, len), &[], backlog)
+        self.events.push_record(&self.memory, event::loan_back(at, len), &[], None, backlog)
     }
 
     fn end_batch(&mut self, bytes: u32, now: Instant) {
@@ -207,7 +207,7 @@ impl Connection for NativeConnection {
         Ok(())
     }
 
-    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+    fn push(&mut self, event: &Event<'_>, shared: SharedBody<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
         match event {
             Event::CpgDeliver { payload, .. } => self.coalescing.count(1, payload.len()),
             Event::EvsDeliver { data, .. } => self.coalescing.count(1, data.len()),
@@ -216,10 +216,10 @@ impl Connection for NativeConnection {
         if let Event::CpgDeliver { node, pid, payload: Payload::Caller { .. }, .. } = *event {
             if let Some(ZeroCopy { at, len, .. }) = self.zero_copy.take_if(|buffer| buffer.loopback) {
                 let (header, place) = event::cpg_deliver_lent(node, pid, at, len);
-                return self.events.push_record(&self.memory, header, &[Body::of_slice(&place)], backlog);
+                return self.events.push_record(&self.memory, header, &[Body::of_slice(&place)], shared, backlog);
             }
         }
-        self.events.push(&self.memory, event, backlog)
+        self.events.push(&self.memory, event, shared, backlog)
     }
 
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {

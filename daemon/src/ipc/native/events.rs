@@ -6,7 +6,7 @@ use evensong_proto::event::{self, kind};
 use evensong_proto::{control, event_quota, RecordHeader};
 use evensong_shm::{record_size, Body, Control, EventPosition, Memory, Producer, Reach, Return};
 
-use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backlog::{Backlog, Queued, SharedBody};
 use crate::ipc::burst::Burst;
 use crate::ipc::connection::{BacklogState, Event, QueueLevel};
 use crate::ipc::fault::Fault;
@@ -65,13 +65,19 @@ impl EventQueue {
 
     /// Encodes an event into the ring buffer or the backlog.
     #[inline]
-    pub fn push(&mut self, memory: &Memory, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+    pub fn push(
+        &mut self,
+        memory: &Memory,
+        event: &Event<'_>,
+        shared: SharedBody<'_>,
+        backlog: &mut Backlog,
+    ) -> Result<(), Fault> {
         let (kind, body) = match *event {
             Event::CpgDeliver { node, pid, payload, data } => {
-                return self.push_record(memory, event::cpg_deliver(node, pid, payload.len()), data, backlog);
+                return self.push_record(memory, event::cpg_deliver(node, pid, payload.len()), data, shared, backlog);
             }
             Event::EvsDeliver { node, data } => {
-                return self.push_record(memory, event::evs_deliver(node, data.len()), &[data], backlog);
+                return self.push_record(memory, event::evs_deliver(node, data.len()), &[data], shared, backlog);
             }
             Event::CpgConfchg(change) => (kind::CPG_CONFCHG, encoded(change, event::encode_cpg_confchg)),
             Event::CpgTotemConfchg(change) => (kind::CPG_TOTEM_CONFCHG, encoded(change, event::encode_totem_confchg)),
@@ -79,7 +85,7 @@ impl EventQueue {
             Event::Control(event) => (event.kind(), control::fields(|writer| event.write_fields(writer))),
         };
         let header = RecordHeader { len: body.len() as u32, kind, ..RecordHeader::default() };
-        self.push_record(memory, header, &[Body::of_slice(&body)], backlog)
+        self.push_record(memory, header, &[Body::of_slice(&body)], shared, backlog)
     }
 
     /// Writes a record into the ring buffer or the backlog.
@@ -89,12 +95,13 @@ impl EventQueue {
         memory: &Memory,
         header: RecordHeader,
         body: &[Body<'_>],
+        shared: SharedBody<'_>,
         backlog: &mut Backlog,
     ) -> Result<(), Fault> {
-        if backlog.is_empty() && self.write(memory, header, body)? {
+        if backlog.may_bypass(shared) && self.write(memory, header, body)? {
             return Ok(());
         }
-        backlog.push(&header.to_bytes(), body)
+        backlog.push(&header.to_bytes(), body, shared)
     }
 
     /// Writes a burst; false if it does not fit.

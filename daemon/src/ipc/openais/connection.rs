@@ -18,7 +18,7 @@ use super::channel::Channel;
 use super::codec::{EVENT_MAX, REQUEST_MAX};
 use super::outbox::Outbox;
 use super::session::{Current, Session};
-use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backlog::{Backlog, Queued, SharedBody};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::{ready_events, HANG_UP};
@@ -175,14 +175,14 @@ impl Connection for Pair {
         self.session.set_addresses(addresses);
     }
 
-    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+    fn push(&mut self, event: &Event<'_>, shared: SharedBody<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
         self.scratch.clear();
         self.session.event(&mut self.scratch, event)?;
         if self.scratch.is_empty() {
             return Ok(());
         }
-        if !backlog.is_empty() || !self.has_space() {
-            return backlog.push(&self.scratch, event.message());
+        if !backlog.may_bypass(shared) || !self.has_space() {
+            return backlog.push(&self.scratch, event.message(), shared);
         }
         self.session.on_queued(&self.scratch);
         self.channels[self.event_channel()].outbox.push(&self.scratch, event.message());
@@ -267,7 +267,7 @@ mod tests {
         for name in [b"old", b"new"] {
             let group = GroupName::new(name).expect("a valid name");
             let change = CpgConfchg { group, members: Vec::new(), left: Vec::new(), joined: Vec::new() };
-            pair.push(&Event::CpgConfchg(&change), &mut backlog)?;
+            pair.push(&Event::CpgConfchg(&change), None, &mut backlog)?;
         }
         let payload = Payload::Caller { key: 0, len: 2 };
         let fragment = |part, data| Queued::Fragment(Fragment { from: (NodeId(1), 7), part, total: 4, payload }, data);

@@ -11,7 +11,7 @@ use super::files::Directory;
 use super::notifier::Notifier;
 use super::requests::RequestQueue;
 use super::ring::{self, Consumer, Producer, RingBuffer};
-use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backlog::{Backlog, Queued, SharedBody};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Loopback, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::listener::Peer;
@@ -154,8 +154,8 @@ impl Connection for QbConnection {
         self.requests.reply(reply).map(|()| self.complete_call())
     }
 
-    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
-        self.events.push(event, self.requests.codec.quorum_model(), backlog)
+    fn push(&mut self, event: &Event<'_>, shared: SharedBody<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+        self.events.push(event, self.requests.codec.quorum_model(), shared, backlog)
     }
 
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {

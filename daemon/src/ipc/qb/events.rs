@@ -6,7 +6,7 @@ use evensong_shm::Body;
 
 use super::codec::{cfg, cmap, cpg, quorum, votequorum, Message};
 use super::ring::Producer;
-use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backlog::{Backlog, Queued, SharedBody};
 use crate::ipc::connection::Event;
 use crate::ipc::fault::Fault;
 use crate::ipc::reassembly::Fragment;
@@ -34,7 +34,13 @@ impl EventQueue {
     /// Encodes an event into the ring buffer or, if that is full or `backlog` is not empty, into `backlog`.
     /// `quorum_model` selects the format of quorum events.
     #[inline]
-    pub fn push(&mut self, event: &Event<'_>, quorum_model: u32, backlog: &mut Backlog) -> Result<(), Fault> {
+    pub fn push(
+        &mut self,
+        event: &Event<'_>,
+        quorum_model: u32,
+        shared: SharedBody<'_>,
+        backlog: &mut Backlog,
+    ) -> Result<(), Fault> {
         let (out, mut body) = (&mut self.message, &[][..]);
         match *event {
             Event::CpgDeliver { node, pid, payload, data } => {
@@ -53,11 +59,11 @@ impl EventQueue {
             Event::EvsDeliver { .. } | Event::EvsConfchg(_) | Event::Control(ControlEvent::Saf(_)) => return Ok(()),
         }
         self.check_size(body)?;
-        if backlog.is_empty() && self.ring.push(&self.message, body)? {
+        if backlog.may_bypass(shared) && self.ring.push(&self.message, body)? {
             self.queued_group.follow(&self.message);
             return Ok(());
         }
-        backlog.push(&self.message, body)
+        backlog.push(&self.message, body, shared)
     }
 
     /// Writes an entry of the backlog. Returns false if the entry does not fit in the ring buffer.

@@ -14,7 +14,7 @@ use super::objects::ClaimedSet;
 use super::ring::{Region, RingBuffer};
 use super::semaphores::{Role, Semaphores};
 use super::waiter::Waiter;
-use crate::ipc::backlog::{Backlog, Queued};
+use crate::ipc::backlog::{Backlog, Queued, SharedBody};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::listener::Peer;
@@ -213,14 +213,14 @@ impl Connection for SharedMemory {
         self.shared.semaphores.post(Role::Response, 1)
     }
 
-    fn push(&mut self, event: &Event<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
+    fn push(&mut self, event: &Event<'_>, shared: SharedBody<'_>, backlog: &mut Backlog) -> Result<(), Fault> {
         self.scratch.clear();
         self.session.event(&mut self.scratch, event)?;
         if self.scratch.is_empty() {
             return Ok(());
         }
-        if !backlog.is_empty() || !self.shared.ring.start(&self.scratch)? {
-            return backlog.push(&self.scratch, event.message());
+        if !backlog.may_bypass(shared) || !self.shared.ring.start(&self.scratch)? {
+            return backlog.push(&self.scratch, event.message(), shared);
         }
         self.session.on_queued(&self.scratch);
         self.shared.ring.append(event.message())
