@@ -223,6 +223,13 @@ pub struct Call<'a> {
     pub full_frame: usize,
 }
 
+impl Call<'_> {
+    /// Lends the call to a step of the membership protocol.
+    pub fn reborrow(&mut self) -> Call<'_> {
+        Call { outputs: self.outputs, ..*self }
+    }
+}
+
 /// The ring on which the token circulates. During recovery this is the new ring.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {

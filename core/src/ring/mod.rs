@@ -154,7 +154,6 @@ impl<M> Ring<M> {
         // Timeouts also follow the size of the nodelist, and such a change is not worth a new ring.
         let operator_chose_timeouts = self.env.reconfigure(config, now);
         self.membership.reconfigure(operator_chose_timeouts, &self.env);
-        self.membership.look_for_peers(&self.env);
         self.detector.reconfigure(&self.env);
         self.hold.reconfigure(&self.env);
         self.policy.frame_size.configured = config.frame_size;

@@ -29,7 +29,7 @@ use super::deferral::Deferral;
 use super::detector::{self, FailureDetector, OwnPart, Suspicion};
 use super::env::{log_any, Env, Outputs};
 use super::hold::{Afterwards, Arrival, TokenHold, VisitSummary};
-use super::membership::Membership;
+use super::membership::{Membership, VisitResult};
 use super::notices::{self, RetransmitLog};
 use super::ordering::Ordering;
 use super::outbox::Outbox;
@@ -240,8 +240,8 @@ impl<M> Visit<'_, M> {
     /// Phase 7: with fast membership, takes the other members' promises from the token, and adds this node's.
     fn renew_leases(&mut self, token: &mut Token, outputs: &mut Outputs) {
         let has_progressed = self.detector.progress_at() == self.env.now;
-        let sent = self.policy.sent().frames;
-        self.membership.on_visit(token, self.ordering.reach(), has_progressed, sent, self.env, outputs);
+        let visit = VisitResult { reach: self.ordering.reach(), has_progressed, sent: self.policy.sent().frames };
+        self.membership.on_visit(token, visit, self.env, outputs);
     }
 
     /// Phase 8: installs the new ring if this visit completes a recovery. The services then synchronize.

@@ -55,6 +55,16 @@ impl Cause {
         matches!(self, Cause::Ended | Cause::Left | Cause::MovedOn | Cause::Reported(_))
     }
 
+    /// Whether the member's daemon is known to have ended.
+    pub fn is_exit(self) -> bool {
+        matches!(self, Cause::Ended | Cause::Left)
+    }
+
+    /// Whether the rejection is no failure: the member has left or was omitted, or this node has resigned.
+    pub fn is_planned(self) -> bool {
+        matches!(self, Cause::Left | Cause::Resigned | Cause::Omitted)
+    }
+
     /// Whether the member is accused of stalling the ring.
     pub fn is_stall(self) -> bool {
         matches!(self, Cause::StallLimit(_) | Cause::StallBudget { .. })

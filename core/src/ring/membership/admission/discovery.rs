@@ -2,15 +2,17 @@
 //!
 //! The tie-breaker node moves with each quorate ring, and the stored memory of that can be lost or incomplete.
 //! Together with nodes that remember an older ring, the daemon could then win a tie against a quorate half. Once it has
-//! contact with that half, its promises as a candidate prevent this. It therefore keeps looking for as long as a further
-//! node may take to announce itself, which follows `totem.merge` and `knet_ping_interval`.
+//! contact with that half, its promises as a candidate prevent this. It therefore keeps looking for as long as a
+//! further node may take to announce itself, which follows `totem.merge` and `knet_ping_interval`.
 //!
 //! The wait begins at the latest contact with a new node, and so adapts to a network whose paths are all slow. It
 //! cannot adapt to a half that is much further away than the nodes found, because only an answer measures a path.
 
+use evensong_proto::ids::NodeId;
+
 use crate::config::{FailureConfig, SEARCH_INTERVAL};
 use crate::ring::env::Env;
-use crate::ring::membership::Membership;
+use crate::ring::membership::contact::peers::Peers;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::flag;
@@ -44,27 +46,24 @@ impl Discovery {
             self.time = Span::ZERO;
         }
     }
-}
 
-impl Membership {
     /// For how much longer this node refuses a merge, because the nodes that it has found are only half of the cluster.
-    pub(in crate::ring) fn discovery_left(&self, now: Instant) -> Span {
-        let time = self.admission.discovery.time;
-        if time == Span::ZERO {
+    /// `members` are those of its own ring.
+    pub fn time_left(&self, members: &[NodeId], rule: &QuorumRule, peers: &Peers, now: Instant) -> Span {
+        if self.time == Span::ZERO {
             return Span::ZERO;
         }
 
-        let found =
-            self.peers.nodes(|node, candidacy| candidacy.contact(now).is_some() && !self.members.contains(&node));
-        let reached = [&found[..], &self.members].concat();
-        let could_be_quorate = self.rule.with_any_tie_holder().could_be_quorate(&reached);
-        let is_tie = could_be_quorate && !self.rule.is_majority(reached);
-        let knows_the_latest_ring = found.iter().any(|node| self.peers[*node].candidacy.says(flag::QUORATE, now));
-        let newest_contact = found.iter().filter_map(|node| self.peers[*node].candidacy.answering(now)).min();
+        let found = peers.nodes(|node, candidacy| candidacy.contact(now).is_some() && !members.contains(&node));
+        let reached = [&found[..], members].concat();
+        let could_be_quorate = rule.with_any_tie_holder().could_be_quorate(&reached);
+        let is_tie = could_be_quorate && !rule.is_majority(reached);
+        let knows_the_latest_ring = found.iter().any(|node| peers[*node].candidacy.says(flag::QUORATE, now));
+        let newest_contact = found.iter().filter_map(|node| peers[*node].candidacy.answering(now)).min();
 
         if !is_tie || knows_the_latest_ring {
             return Span::ZERO;
         }
-        newest_contact.map_or(Span::ZERO, |contact| time - contact)
+        newest_contact.map_or(Span::ZERO, |contact| self.time - contact)
     }
 }

@@ -7,10 +7,10 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::candidacy::{Candidacy, PERIOD};
-use crate::ring::membership::totem::state::State;
-use crate::ring::membership::Membership;
+use crate::ring::membership::contact::candidacy::{Candidacy, PERIOD};
+use crate::ring::membership::contact::peers::Peers;
 use crate::time::{Instant, Span};
+use crate::votes::QuorumRule;
 use crate::wire::status::flag;
 
 /// The wait, counted from the contact that completes the votes. A path may be repaired 0.5 s after the others, its link
@@ -28,6 +28,14 @@ pub struct Reunion {
 }
 
 impl Reunion {
+    /// Remembers the members of a ring that has quorum.
+    pub(super) fn on_rule(&mut self, rule: &QuorumRule) {
+        if rule.has_quorum() {
+            let former = rule.quorate_members.clone().unwrap_or_default();
+            *self = Reunion { former, until: None };
+        }
+    }
+
     pub fn forget(&mut self, node: NodeId) {
         self.former.retain(|former| *former != node);
     }
@@ -40,61 +48,44 @@ impl Reunion {
         }
     }
 
-    fn lacks_former(&self, members: &[NodeId]) -> bool {
+    /// Whether a ring of these `members` lacks a member of the last quorate ring.
+    pub fn lacks_former(&self, members: &[NodeId]) -> bool {
         self.former.iter().any(|node| !members.contains(node))
     }
-}
 
-impl Membership {
-    /// For how long a ring of these `members`, to which this node commits, must withhold quorum.
-    pub(in crate::ring) fn reunion_wait(&mut self, members: &[NodeId], now: Instant) -> Span {
-        let others = || members.iter().map(|node| &self.peers[*node].candidacy);
+    /// For how long a ring of these `members`, to which this node commits, must withhold quorum. `is_protected`
+    /// says whether this node comes from a leased ring with a majority.
+    pub(super) fn on_commit(
+        &mut self,
+        members: &[NodeId],
+        is_protected: bool,
+        rule: &QuorumRule,
+        peers: &Peers,
+        now: Instant,
+    ) -> Span {
+        let others = || members.iter().map(|node| &peers[*node].candidacy);
 
         // A node that waits for its quorum device still reports the quorum of an earlier ring.
         let has_quorum = |other: &Candidacy| other.says(flag::QUORATE, now) && !other.says(flag::DEVICE, now);
         if others().any(has_quorum) {
-            self.admission.reunion.former.clear();
+            self.former.clear();
         }
 
-        let regains_quorum = self.rule.lacks_quorum() && self.rule.could_be_quorate(members);
-        if !regains_quorum || !self.admission.reunion.lacks_former(members) {
+        let regains_quorum = rule.lacks_quorum() && rule.could_be_quorate(members);
+        if !regains_quorum || !self.lacks_former(members) {
             return Span::ZERO;
         }
 
         // A node that joins a majority leaves the wait to its members, or each newcomer would prolong it.
-        let includes_majority = self.admission.is_protected() || others().any(|other| other.says(flag::PROTECTED, now));
-        let reunion = &mut self.admission.reunion;
+        let includes_majority = is_protected || others().any(|other| other.says(flag::PROTECTED, now));
         if !includes_majority {
             let newest_contact = others().filter_map(|other| other.answering(now)).min().unwrap_or_default();
             // If the admission has been slow, the absent nodes may be about to arrive, so some wait always remains.
             let wait = (REUNION - newest_contact).max(PERIOD * 2);
-            if reunion.until.is_none() {
-                reunion.until = Some(now + wait);
+            if self.until.is_none() {
+                self.until = Some(now + wait);
             }
         }
-        reunion.until.map_or(Span::ZERO, |until| until.since(now))
-    }
-
-    /// Follows the quorum rule. The vote of a quorum device can make a ring quorate without any merge, so a ring that
-    /// lacks only that vote suspends quorum in advance, and waits from when it arrives.
-    pub(in crate::ring) fn follow_votes(&mut self, now: Instant) {
-        let rule = &self.rule;
-        if rule.has_quorum() {
-            let former = rule.quorate_members.clone().unwrap_or_default();
-            self.admission.reunion = Reunion { former, until: None };
-        }
-        if self.state != State::Settled {
-            return;
-        }
-
-        let may_wait = self.negotiation.is_leased && rule.depends_on_device(&self.members);
-        let must_wait = may_wait && rule.lacks_quorum() && self.admission.reunion.lacks_former(&self.members);
-        let has_vote_arrived = self.monitor.leases.awaits_vote() && rule.has_votes;
-
-        self.monitor.leases.set_awaits_vote(must_wait && !rule.has_votes);
-        if must_wait && has_vote_arrived {
-            self.monitor.leases.withhold_until(now + REUNION);
-            self.peers.lenient_until = now + REUNION;
-        }
+        self.until.map_or(Span::ZERO, |until| until.since(now))
     }
 }

@@ -7,6 +7,8 @@
 //! addressee.) Only a fresh status shows that its sender is alive, so replayed and forged frames do not count as
 //! contact.
 
+use evensong_proto::ids::{NodeId, RingId};
+
 use crate::ring::terms::Terms;
 use crate::round_trip::RoundTrip;
 use crate::time::{Instant, Span};
@@ -22,6 +24,16 @@ const BACKOFF_TICKS: u64 = 4;
 const REQUESTS_MIN: u64 = 10;
 /// In a stall, an answer lasts for up to this many backoffs before the next request.
 const ANSWER_BACKOFFS: u64 = 8;
+
+/// The sender of a status.
+#[derive(Clone, Copy, Debug)]
+pub struct Source {
+    pub node: NodeId,
+    /// The run of the node's daemon.
+    pub run: Incarnation,
+    /// The last ring that the node knows to have formed.
+    pub ring: RingId,
+}
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -213,7 +225,7 @@ fn echo_age(terms: Option<Terms>) -> Span {
 }
 
 /// This node's side of all exchanges.
-#[derive(Debug, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Exchange {
     pub incarnation: Incarnation,
     offset: u64,
@@ -227,9 +239,8 @@ impl Exchange {
         Exchange { incarnation: Incarnation((seed ^ seed >> 32) as u32), offset, last_stamp: 0 }
     }
 
-    /// Returns the stamp for an outgoing status, and records when it was sent. Stamps increase strictly.
-    pub fn stamp(&mut self, to: &mut Contact, now: Instant) -> u64 {
-        to.sent = Some(now);
+    /// Returns the stamp for an outgoing status. Stamps increase strictly.
+    pub fn stamp(&mut self, now: Instant) -> u64 {
         self.last_stamp = self.offset.saturating_add(now.0).max(self.last_stamp + 1);
         self.last_stamp
     }
@@ -357,7 +368,7 @@ mod tests {
         let mut exchange = Exchange::new(1);
         let mut contact = Contact::default();
         let now = Instant(1000);
-        let own = exchange.stamp(&mut contact, now);
+        let own = exchange.stamp(now);
         let echoes = [(50, 0), (51, own)].map(|(stamp, echo)| {
             exchange.receive(&mut contact, Incarnation(7), &Status { stamp, echo, ..Status::default() }, None, now);
             (contact.echo.stamp, contact.echo.is_fresh)

@@ -1,16 +1,20 @@
 //! One record for each other node, kept across membership changes: the exchange of status frames with it, its progress
 //! towards admission, and the stalls charged to it.
 
+mod selection;
+
 use std::collections::BTreeMap;
 use std::ops::Index;
 
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
+pub use self::selection::Trigger;
 use super::budget::Budget;
-use super::exchange::Contact;
-use crate::ring::membership::admission::candidacy::Candidacy;
+use super::candidacy::Candidacy;
+use super::exchange::{Contact, Exchange, Receipt};
+use crate::ring::terms::Terms;
 use crate::time::Instant;
-use crate::wire::status::{Incarnation, Mark};
+use crate::wire::status::{Incarnation, Mark, Status};
 
 /// What this node knows of another one.
 #[derive(Debug, Default)]
@@ -21,10 +25,26 @@ pub struct Peer {
     run: Option<Incarnation>,
     pub budget: Budget,
     /// Whether the path to the node may drop large frames, so that only statuses padded to full size prove contact.
-    pub needs_full_size: bool,
+    needs_full_size: bool,
     /// Whether the node waits for this node's next request. A former member needs it to learn of this node's new ring,
     /// and a node whose padded status has had no echo yet needs it to establish contact.
-    pub awaits_news: bool,
+    awaits_news: bool,
+}
+
+impl Peer {
+    pub fn needs_full_size(&self) -> bool {
+        self.needs_full_size
+    }
+
+    /// Records that the path to the node may drop large frames.
+    pub fn suspect_path(&mut self) {
+        self.needs_full_size = true;
+    }
+
+    /// Makes the next request to the node go out even if the last one is unanswered.
+    pub fn owe_news(&mut self) {
+        self.awaits_news = true;
+    }
 }
 
 /// The records. An unknown node has an empty one.
@@ -32,11 +52,12 @@ pub struct Peer {
 pub struct Peers {
     known: BTreeMap<NodeId, Peer>,
     unknown: Peer,
+    exchange: Exchange,
     /// Whether this node's ring is a majority with quorum. Only such a ring imposes the long probation on a node that
     /// has used up its stall budget.
-    pub is_strict: bool,
+    is_strict: bool,
     /// Until this time there is no probation, because the ring withholds quorum for absent nodes.
-    pub lenient_until: Instant,
+    lenient_until: Instant,
 }
 
 impl Index<NodeId> for Peers {
@@ -48,6 +69,49 @@ impl Index<NodeId> for Peers {
 }
 
 impl Peers {
+    /// `seed` must differ between runs of the daemon.
+    pub fn new(seed: u64) -> Peers {
+        Peers { exchange: Exchange::new(seed), ..Peers::default() }
+    }
+
+    /// The incarnation by which the other nodes know this run of the daemon.
+    pub fn own_incarnation(&self) -> Incarnation {
+        self.exchange.incarnation
+    }
+
+    /// Returns the stamp for a status to the node `to`.
+    pub fn stamp(&mut self, to: NodeId, now: Instant) -> u64 {
+        self.entry(to).contact.sent = Some(now);
+        self.exchange.stamp(now)
+    }
+
+    /// The stamp of this node's last status.
+    pub fn last_stamp(&self) -> u64 {
+        self.exchange.last_stamp()
+    }
+
+    /// Classifies a status that the incarnation `run` of the node `from` has sent (see [`Exchange::receive`]).
+    pub fn receive(
+        &mut self,
+        from: NodeId,
+        run: Incarnation,
+        status: &Status,
+        terms: Option<Terms>,
+        now: Instant,
+    ) -> Receipt {
+        let exchange = self.exchange;
+        exchange.receive(&mut self.entry(from).contact, run, status, terms, now)
+    }
+
+    pub fn set_strict(&mut self, is_strict: bool) {
+        self.is_strict = is_strict;
+    }
+
+    /// Admits nodes without probation until this time.
+    pub fn waive_probation(&mut self, until: Instant) {
+        self.lenient_until = until;
+    }
+
     /// The record of a node, created if needed. A full table first drops the node that has been silent longest.
     pub fn entry(&mut self, node: NodeId) -> &mut Peer {
         if self.known.len() >= 2 * NODES_MAX && !self.known.contains_key(&node) {
@@ -97,7 +161,7 @@ impl Peers {
     /// Records that the paths to these nodes may drop large frames.
     pub fn suspect_paths(&mut self, nodes: &[NodeId]) {
         for node in nodes {
-            self.entry(*node).needs_full_size = true;
+            self.entry(*node).suspect_path();
         }
     }
 

@@ -3,8 +3,8 @@
 
 use evensong_proto::ids::NodeId;
 
+use super::expiry::lease_expiry;
 use super::{Change, Leases, Permit};
-use crate::config::Inherited;
 use crate::output::Output;
 use crate::ring::env::Outputs;
 use crate::ring::timer::Timer;
@@ -13,9 +13,12 @@ use crate::votes::QuorumRule;
 use crate::wire::commit::{LeaseOffer, FAILURE_TIMEOUT_MS};
 
 impl Leases {
-    /// Takes over the promises of the daemon that ran here before.
-    pub fn inherit(&mut self, inherited: Inherited, now: Instant) {
+    /// Takes over the promises of the daemon that ran here before. Returns whether there were any.
+    pub fn start(&mut self, now: Instant) -> bool {
+        let inherited = std::mem::take(&mut self.inherited);
+        let has_inherited = !inherited.0.is_empty();
         self.promises.inherit(inherited, now);
+        has_inherited
     }
 
     /// Updates the record for the next daemon. This must precede every frame that makes a promise.
@@ -35,7 +38,7 @@ impl Leases {
         rule: &QuorumRule,
         now: Instant,
     ) -> Result<Permit, Instant> {
-        let rivals = self.nodes(|member| member.rejects.binary_search(&me).is_ok());
+        let rivals = self.watched.nodes(|member| member.rejects().binary_search(&me).is_ok());
         self.promises.permit(members, &rivals, change, rule, now)
     }
 
@@ -95,6 +98,11 @@ impl Leases {
     #[inline]
     pub fn suspends_quorum(&self) -> bool {
         self.suspension.is_active()
+    }
+
+    /// When this node's lease expires; see [`lease_expiry`].
+    pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
+        lease_expiry(&self.watched, &self.from_candidates, me, rule)
     }
 
     /// Suspends quorum, because the lease has expired.

@@ -1,6 +1,11 @@
 //! Both halves of a candidate's promise. The host must never rely on one that the candidate may have dropped.
 
+use evensong_proto::ids::RingId;
+
 use super::*;
+use crate::ring::terms::Terms;
+use crate::seq::Seq;
+use crate::votes::QuorumRule;
 
 const RUN: Incarnation = Incarnation(7);
 const TIMEOUT: Span = Span::from_millis(8000);
@@ -103,7 +108,7 @@ fn the_last_moments_of_a_promise_leave_its_holder_the_whole_margin() {
 #[test]
 fn a_member_whose_promise_has_lapsed_is_awaited_until_the_second_visit_of_the_new_token() {
     let mut leases = host();
-    let awaited = |leases: &Leases| leases.nodes(|member| member.awaits_second_visit);
+    let awaited = |leases: &Leases| leases.watched().nodes(Member::awaits_second_visit);
     let members = [1, 2, 3].map(|id| (NodeId(id), RUN)).to_vec();
     let ring = RingId { rep: NodeId(1), seq: 12 };
     leases.watch(Agreement { ring, terms: TERMS, members }, NodeId(1), at(23));

@@ -20,7 +20,7 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::resume_spread;
+use super::pause::resume_spread;
 use crate::ring::membership::lease::{Leases, Member};
 use crate::ring::terms::Terms;
 use crate::time::Instant;
@@ -55,10 +55,10 @@ impl CommonSilence {
             CommonSilence::None => {}
             CommonSilence::Unbroken(members) => {
                 let has_answered =
-                    |node: &NodeId, member: &Member| members.contains(node) && !member.responses.is_missing();
-                let first = leases.active().find(|(node, member)| has_answered(node, member));
+                    |node: &NodeId, member: &Member| members.contains(node) && !member.responses().is_missing();
+                let first = leases.watched().active().find(|(node, member)| has_answered(node, member));
                 if let Some((_, first)) = first {
-                    if first.flags & flag::WAITING != 0 {
+                    if first.says(flag::WAITING) {
                         *self = CommonSilence::Dissolved;
                         return false;
                     }
@@ -73,7 +73,7 @@ impl CommonSilence {
 
         let silent = silent_together(leases, terms, now);
         let mut rest = vec![me];
-        rest.extend(leases.active().map(|(node, _)| node).filter(|node| !silent.contains(node)));
+        rest.extend(leases.watched().active().map(|(node, _)| node).filter(|node| !silent.contains(node)));
         if silent.len() > 1 && !rule.could_be_quorate(&rest) {
             leases.align_removals(&silent);
             *self = CommonSilence::Unbroken(silent);
@@ -98,16 +98,16 @@ impl CommonSilence {
 
 /// The active members with a long silence that began no more than a third of the timeout after the first such silence.
 fn silent_together(leases: &Leases, terms: Terms, now: Instant) -> Vec<NodeId> {
-    let silent = || leases.active().filter(|(_, member)| has_long_silence(member, terms, now));
-    let Some(first) = silent().map(|(_, member)| member.responses.answered()).min() else { return Vec::new() };
-    let together = silent().filter(|(_, member)| member.responses.answered().since(first) <= terms.timeout / 3);
+    let silent = || leases.watched().active().filter(|(_, member)| has_long_silence(member, terms, now));
+    let Some(first) = silent().map(|(_, member)| member.responses().answered()).min() else { return Vec::new() };
+    let together = silent().filter(|(_, member)| member.responses().answered().since(first) <= terms.timeout / 3);
     together.map(|(node, _)| node).collect()
 }
 
 /// Whether a member has not answered at all for a third of the timeout, not counting pauses of this node. If it answers
 /// sooner, the members that have fallen silent with it have that much time left anyway.
 fn has_long_silence(member: &Member, terms: Terms, now: Instant) -> bool {
-    let responses = &member.responses;
+    let responses = member.responses();
     // A report from the member's sentinel also shows that its machine was running.
     let silence = now.since(member.last_sign()).min(responses.waited(now));
     responses.is_missing() && silence >= terms.timeout / 3

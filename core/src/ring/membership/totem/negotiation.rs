@@ -44,16 +44,12 @@ pub struct Negotiation {
     offered: Option<Terms>,
     /// The terms from a configuration reload since that offer.
     reloaded: Option<Terms>,
-    /// The terms of the last ring that reached recovery; `None` if that ring is classic, and on a ring of one.
-    pub terms: Option<Terms>,
-    /// The agreement for that ring, kept until its first regular token arrives.
-    pub agreement: Option<Agreement>,
-    /// Whether leases may replace corosync's timeouts. That requires every node that may be quorate with this one to
-    /// obey its lease. The flag is set when a leased ring is installed, and cleared as soon as a classic ring reaches
-    /// recovery. On a ring of one, it is set if this node has fast membership.
-    pub is_leased: bool,
+    terms: Option<Terms>,
+    /// The agreement for the ring in recovery, kept until its first regular token arrives.
+    agreement: Option<Agreement>,
+    is_leased: bool,
     /// Expires when a new ring must be formed to apply changed settings.
-    pub renew: Timer,
+    renew: Timer,
 }
 
 impl Negotiation {
@@ -61,7 +57,7 @@ impl Negotiation {
     /// offer. A node without fast membership passes `None`, which removes the offer. `owed` is how long this node
     /// needs the ring to withhold quorum. It is `None` if the new ring includes all members of a ring in which this
     /// node is already quorate, so that no member's promises to other nodes matter.
-    pub fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, owed: Option<Span>) {
+    pub(super) fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, owed: Option<Span>) {
         self.offered = own;
         self.reloaded = None;
         self.renew.stop();
@@ -89,7 +85,7 @@ impl Negotiation {
     }
 
     /// Reads the result from the commit token's second rotation.
-    pub fn conclude(&mut self, token: &CommitToken) {
+    pub(super) fn conclude(&mut self, token: &CommitToken) {
         let ms = |ms: u32| Span::from_millis(ms.into());
         self.agreement = token.lease.as_ref().map(|offer| Agreement {
             ring: token.ring,
@@ -106,6 +102,48 @@ impl Negotiation {
         if self.reloaded.is_some() && self.terms == self.reloaded {
             self.renew.stop();
         }
+    }
+
+    /// The ring in recovery has ended before its first regular token arrived.
+    pub(super) fn abandon(&mut self) {
+        self.agreement = None;
+    }
+
+    pub fn agreement(&self) -> Option<&Agreement> {
+        self.agreement.as_ref()
+    }
+
+    /// Returns the agreement once, when the ring's first regular token arrives.
+    #[inline]
+    pub(super) fn take_agreement(&mut self) -> Option<Agreement> {
+        self.agreement.take()
+    }
+
+    /// A ring with this number of `members` has been installed. `own` are this node's timeouts.
+    pub(super) fn on_install(&mut self, members: usize, own: Option<Terms>) {
+        if members == 1 {
+            self.reset(own);
+        } else {
+            self.is_leased = self.terms.is_some();
+        }
+    }
+
+    /// The terms of the last ring that reached recovery; `None` if that ring is classic, and on a ring of one.
+    #[inline]
+    pub fn terms(&self) -> Option<Terms> {
+        self.terms
+    }
+
+    /// Whether leases may replace corosync's timeouts. That requires every node that may be quorate with this one to
+    /// obey its lease. It holds from the installation of a leased ring until a classic ring reaches recovery. On a ring
+    /// of one, it holds if this node has fast membership.
+    pub fn is_leased(&self) -> bool {
+        self.is_leased
+    }
+
+    /// A ring of one has nothing to negotiate, and simply takes this node's `own` timeouts.
+    pub fn reset(&mut self, own: Option<Terms>) {
+        *self = Negotiation::alone(own);
     }
 
     /// The state for a ring of one.
@@ -132,6 +170,20 @@ impl Negotiation {
             }
             _ => self.renew.stop(),
         }
+    }
+
+    #[inline]
+    pub fn next_timer(&self) -> Timer {
+        self.renew
+    }
+
+    /// Returns true if a new ring for changed settings is due at this time.
+    pub fn expire(&mut self, due: Instant) -> bool {
+        self.renew.expire(due)
+    }
+
+    pub fn postpone_renewal(&mut self, until: Instant) {
+        self.renew.set(until);
     }
 }
 

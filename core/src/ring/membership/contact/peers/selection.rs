@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use evensong_proto::ids::NodeId;
 
-use super::candidacy::{Candidacy, Rank, OUTSIDE_TIMEOUT, PERIOD};
-use super::merging::union;
+use super::Peers;
 use crate::config::SEARCH_INTERVAL;
 use crate::health::Fault;
 use crate::ring::membership::contact::budget::SHORT_WAIT;
-use crate::ring::membership::contact::peers::Peers;
+use crate::ring::membership::contact::candidacy::{Candidacy, Rank, OUTSIDE_TIMEOUT, PERIOD};
+use crate::ring::membership::nodes::union;
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
@@ -40,7 +40,7 @@ impl Peers {
         let polled = self.nodes(|_, candidacy| candidacy.is_polled(now));
 
         // Estimate the number of polling pairs: each node outside the largest ring exchanges statuses with all others.
-        let ring_sizes = polled.iter().map(|node| self[*node].candidacy.members.len());
+        let ring_sizes = polled.iter().map(|node| self[*node].candidacy.members().len());
         let largest_ring = ring_sizes.fold(members, usize::max);
         let all_nodes = members + polled.len();
         let pairs = all_nodes.saturating_sub(largest_ring) * all_nodes;
@@ -73,10 +73,10 @@ impl Peers {
     pub fn host(&self, own: Rank, now: Instant) -> Option<NodeId> {
         self.iter()
             .map(|(node, peer)| (node, &peer.candidacy))
-            .filter(|(node, candidacy)| candidacy.members.first() == Some(node))
+            .filter(|(node, candidacy)| candidacy.members().first() == Some(node))
             .filter(|(_, candidacy)| candidacy.rank(now) > Some(own))
             .filter(|(_, candidacy)| !candidacy.is_deferred())
-            .filter(|(_, candidacy)| candidacy.members.iter().all(|member| self.is_in_contact(*member, now)))
+            .filter(|(_, candidacy)| candidacy.members().iter().all(|member| self.is_in_contact(*member, now)))
             .max_by_key(|(_, candidacy)| candidacy.rank(now))
             .map(|(node, _)| node)
     }
@@ -90,7 +90,7 @@ impl Peers {
         let mut delay = Span::ZERO;
         if !lossy.is_empty() && !rule.could_be_quorate(own) {
             let has_lossy_member =
-                |other: &Candidacy| other.members.iter().any(|node| lossy.binary_search(node).is_ok());
+                |other: &Candidacy| other.members().iter().any(|node| lossy.binary_search(node).is_ok());
             // A node lists its contacts only to a higher-ranking ring.
             let may_reach_own =
                 |other: &Candidacy| other.rank(now) > Some(Rank::of(0, own)) || other.hears_all(own, now);
@@ -124,7 +124,7 @@ impl Peers {
     /// applies. Unless this node's ring is a majority with quorum (`is_strict`), the length is at most `SHORT_WAIT`.
     fn wait(&self, node: NodeId, now: Instant) -> Span {
         let own = if now < self.lenient_until { Span::ZERO } else { self[node].budget.wait(now) };
-        let companions = self[node].candidacy.members.iter().map(|other| self[*other].budget.wait(now));
+        let companions = self[node].candidacy.members().iter().map(|other| self[*other].budget.wait(now));
         let shortest = companions.fold(own, Span::min);
         if self.is_strict {
             shortest
@@ -176,7 +176,7 @@ impl Peers {
     /// in two-way contact with the candidate.
     fn fits(&self, node: NodeId, guests: &[NodeId], now: Instant) -> bool {
         let hears = |one: NodeId, other: NodeId| self[one].candidacy.hears_all(&[other], now);
-        let is_companion = |guest: NodeId| self[node].candidacy.members.contains(&guest);
+        let is_companion = |guest: NodeId| self[node].candidacy.members().contains(&guest);
         let has_two_way_contact = |guest: NodeId| hears(node, guest) && hears(guest, node);
         guests.iter().all(|guest| is_companion(*guest) || has_two_way_contact(*guest))
     }
@@ -188,7 +188,7 @@ impl Peers {
     fn accepted_of(&self, ring: &[NodeId], hosts: &[NodeId], now: Instant) -> Option<Vec<NodeId>> {
         let is_accepted = |node: NodeId| {
             let candidacy = &self[node].candidacy;
-            candidacy.says(flag::ACCEPTED, now) && candidacy.members == ring && self.has_passed(node, now)
+            candidacy.says(flag::ACCEPTED, now) && candidacy.members() == ring && self.has_passed(node, now)
         };
         let (accepted, others): (Vec<NodeId>, Vec<NodeId>) = ring.iter().partition(|node| is_accepted(**node));
 
@@ -218,7 +218,7 @@ impl Peers {
         let mut rings = BTreeSet::new();
         for (_, peer) in self.iter() {
             if peer.candidacy.says(flag::ACCEPTED, now) && !peer.candidacy.is_deferred() {
-                rings.insert(&peer.candidacy.members);
+                rings.insert(peer.candidacy.members());
             }
         }
 

@@ -11,8 +11,8 @@ use std::cmp::Reverse;
 
 use evensong_proto::ids::NodeId;
 
-use crate::ring::membership::contact::budget::SHORT_WAIT;
-use crate::ring::membership::contact::exchange::Contact;
+use super::budget::SHORT_WAIT;
+use super::exchange::Contact;
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::wire::status::{flag, Status};
@@ -115,12 +115,17 @@ pub struct Candidacy {
     slack: Span,
     flags: u16,
     /// The members of the node's ring.
-    pub members: Vec<NodeId>,
+    members: Vec<NodeId>,
     /// The nodes outside that ring with which the node has contact.
     hears: Vec<NodeId>,
 }
 
 impl Candidacy {
+    /// The members of the node's ring, according to its latest status.
+    pub fn members(&self) -> &[NodeId] {
+        &self.members
+    }
+
     /// How long the current contact has lasted; `None` without contact.
     pub fn contact(&self, now: Instant) -> Option<Span> {
         self.contact?.duration(GAP + self.slack + self.delay, now)
