@@ -449,8 +449,9 @@ impl FastMembership {
             return;
         }
         if totem.is_operational() {
-            let remaining = self.situation(totem).remaining(me);
-            assert_eq!(remaining, totem.members(), "an operational ring has exactly the members that are not rejected");
+            let others = totem.members().iter().copied().filter(|node| *node != me);
+            let active = watched.active().map(|(node, _)| node);
+            assert!(active.eq(others), "an operational ring has exactly the members that are not rejected");
         }
         if totem.is_settled() {
             assert!(!watched.has_rejected(), "a ring that has synchronized has dismissed its former members");

@@ -126,17 +126,8 @@ impl Leases {
     /// Asserts the invariants.
     pub fn check(&self) {
         self.watched.check();
-        for (node, _) in self.watched.all() {
-            self.check_member(node);
-        }
-    }
-
-    fn check_member(&self, node: NodeId) {
-        let Some(member) = self.watched.get(node) else { return };
-        if member.is_active() {
-            assert!(!member.is_released(), "an active member relies on its promise");
-        } else {
-            assert!(!self.promises.follows_token(node), "a rejected member gets no promise");
+        for (node, member) in self.watched.all() {
+            check_member(node, member, &self.promises);
         }
     }
 }
@@ -279,7 +270,7 @@ impl Leases {
         if cause.is_exit() {
             self.promises.release_inherited(node);
         }
-        self.check_member(node);
+        check_member(node, member, &self.promises);
         was_active
     }
 
@@ -345,5 +336,14 @@ impl Leases {
     /// See [`Promises::on_host_status`].
     pub fn on_host_status(&mut self, host: NodeId, run: Incarnation, renounces: bool) {
         self.promises.on_host_status(host, run, renounces);
+    }
+}
+
+/// Asserts that the `promises` to a member agree with its standing.
+fn check_member(node: NodeId, member: &Member, promises: &Promises) {
+    if member.is_active() {
+        assert!(!member.is_released(), "an active member relies on its promise");
+    } else {
+        assert!(!promises.follows_token(node), "a rejected member gets no promise");
     }
 }
