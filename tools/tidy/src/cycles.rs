@@ -1,4 +1,5 @@
-//! Forbids import cycles between sibling modules of the daemon and of the replica, at every level. Tests are exempt.
+//! Forbids import cycles between sibling modules of the daemon, the ring's membership and the replica, at every level.
+//! Tests are exempt.
 //!
 //! A module's imports include those of its submodules. An item that a parent re-exports counts for the module that
 //! defines it. The parent's own items belong to no sibling, so all of them may use those.
@@ -19,6 +20,7 @@ type Graph<'a> = BTreeMap<Path, BTreeMap<Path, &'a str>>;
 /// One problem for each import that is part of a cycle. `texts` are the names and contents of all files.
 pub fn check(texts: &[(String, String)]) -> Vec<String> {
     let mut problems = check_below("daemon", &[], texts);
+    problems.extend(check_below("core", &["ring", "membership"], texts));
     problems.extend(check_below(CLIENT, &["replica"], texts));
     problems
 }
@@ -174,6 +176,19 @@ mod tests {
         let problems = check(&files.map(|(name, text)| (format!("ipc/client/src/{name}.rs"), text.to_owned())));
         assert_eq!(problems.len(), 2, "{problems:?}");
         assert!(problems[0].ends_with("disk -> runtime -> disk"), "{problems:?}");
+    }
+
+    #[test]
+    fn a_cycle_inside_the_membership_is_reported() {
+        let files = [
+            ("mod", ""),
+            ("membership", ""),
+            ("membership/admission", ""),
+            ("membership/admission/merge", "use super::reunion;"),
+            ("membership/admission/reunion", "use super::merge::Merge;"),
+        ];
+        let texts = files.map(|(name, text)| (format!("core/src/ring/{name}.rs"), text.to_owned()));
+        assert_eq!(check(&texts).len(), 2);
     }
 
     #[test]

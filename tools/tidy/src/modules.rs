@@ -13,6 +13,7 @@ use crate::references::References;
 const ORDERS: &[(&str, &[&str], &[&str])] = &[
     ("core", &[], CORE),
     ("core", &["ring"], RING),
+    ("core", &["ring", "membership"], MEMBERSHIP),
     ("core", &["service", "saf"], SAF),
     ("daemon", &[], DAEMON),
     ("daemon", &["config"], CONFIG),
@@ -39,6 +40,18 @@ const RING: &[&str] = &[
     "send_policy membership confirmation",
     "visit",
     "tests",
+];
+const MEMBERSHIP: &[&str] = &[
+    "cause nodes",
+    "totem contact",
+    "lease",
+    "monitor admission",
+    "situation",
+    "decisions",
+    "explain report",
+    "journal",
+    "fast",
+    "formation",
 ];
 const SAF: &[&str] = &[
     "id timer data memory rule backlog matching clm",
