@@ -39,8 +39,8 @@ pub struct Active {
 /// How much of the view's log a replica has. Its ledger stays as it was until the replica adopts that log.
 enum Holding {
     Nothing(Box<Reception>),
-    /// The ledger has the base, and this log has the view's entries. The view is not established yet, or the ledger has
-    /// no root.
+    /// The ledger has the base, and this log has the view's entries. The view is not established yet, or the directory
+    /// has no snapshot yet from which the log can continue.
     Base(Log),
     /// The ledger has the view's log.
     Log,
@@ -65,6 +65,7 @@ impl Active {
     /// Handles a frame that belongs to the view. After an error, the replica must stop.
     pub fn on_frame(&mut self, sender: Member, frame: Frame<'_>, ledger: &mut Ledger, now: Instant) -> Result<()> {
         let Some(&author) = self.view.participants().get(&sender) else { return Ok(()) };
+        // A member sends its promise first, so any frame of the view proves that promise.
         self.tally.on_promise(sender);
         match frame {
             Frame::Entry { id, update } => self.on_entry(Entry::new(id, author, update), ledger)?,
@@ -137,7 +138,7 @@ impl Active {
             self.tally.on_held(self.me, index);
         }
         // The commit may have ended a change of the view's sets, so the rank comes second.
-        ledger.raise_rank(&self.view, &self.tally);
+        ledger.update_rank(&self.view, &self.tally);
     }
 
     /// Handles the result of a batch or job, after the ledger has seen it.
@@ -176,7 +177,8 @@ impl Active {
         current.version.clone_from(ledger.log().start());
     }
 
-    /// The reason why pending calls have no result yet. `None` if this replica's own message has not come back.
+    /// The reason why pending calls have no result yet. It is `None` if the whole log is committed, or if this
+    /// replica's own message has not come back.
     pub fn obstacle(&self, ledger: &Ledger) -> Option<Wait> {
         if let Some(wait) = self.reception().and_then(Reception::obstacle) {
             return Some(wait);

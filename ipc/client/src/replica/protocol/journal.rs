@@ -48,7 +48,7 @@ pub struct Journal {
     in_flight: Option<InFlight>,
     synced: Reach,
     /// The epoch that the last synced batch promises.
-    synced_epoch: Epoch,
+    synced_promise: Epoch,
 }
 
 /// What the last batch has recorded besides its entries, and when.
@@ -78,7 +78,7 @@ impl Journal {
             last: Written { standing: standing.clone(), applied, at: now },
             in_flight: None,
             synced: Reach::Nothing,
-            synced_epoch: standing.promised,
+            synced_promise: standing.promised,
             standing,
         }
     }
@@ -135,7 +135,7 @@ impl Journal {
     pub fn on_synced(&mut self) -> u64 {
         if let Some(batch) = self.in_flight.take() {
             self.synced = batch.reach;
-            self.synced_epoch = self.last.standing.promised;
+            self.synced_promise = self.last.standing.promised;
         }
         self.last.standing.snapshot
     }
@@ -148,8 +148,8 @@ impl Journal {
         }
     }
 
-    pub fn synced_epoch(&self) -> Epoch {
-        self.synced_epoch
+    pub fn synced_promise(&self) -> Epoch {
+        self.synced_promise
     }
 
     /// Begins a view, whose epoch and history the next batch promises. The batch in flight does not count for it.

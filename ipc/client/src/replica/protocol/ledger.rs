@@ -50,7 +50,7 @@ impl Ledger {
         self.rank.position = self.log.end();
     }
 
-    /// The next batch for the log on disk, unless the previous one is not synced yet or there is nothing to write.
+    /// Returns the next batch, if one is due. Only a closing replica gets one before the previous one is synced.
     pub fn take_batch(&mut self, urgency: Urgency, now: Instant) -> Option<Batch> {
         let applied = self.log.start().position.index;
         let Directory { journal, compaction, .. } = self.directory.as_mut()?;
@@ -74,12 +74,12 @@ impl Ledger {
     pub fn acknowledgeable(&self, view: &View) -> Option<u64> {
         let Some(Directory { journal, .. }) = &self.directory else { return Some(self.log.end().index) };
         let index = journal.synced_index()?;
-        let is_of_view = journal.synced_epoch() >= view.epoch();
+        let is_of_view = journal.synced_promise() >= view.epoch();
         assert!(is_of_view, "an acknowledgement covers only entries that are synced with the epoch of their view");
         Some(index)
     }
 
-    /// The index up to which the view's log is certain to be in the replica's next report, after `raise_rank`.
+    /// The index up to which the view's log is certain to be in the replica's next report, after `update_rank`.
     pub fn held(&self, view: &View, tally: &Tally) -> Option<u64> {
         if self.has_directory() {
             return self.acknowledgeable(view);
@@ -88,8 +88,9 @@ impl Ledger {
     }
 
     /// Sets the rank of the view's log. In memory, that is the view's highest acknowledged position, or else the view's
-    /// base. With a directory it is the end of the log, because such a log has no gap.
-    pub fn raise_rank(&mut self, view: &View, tally: &Tally) {
+    /// base. With a directory it is the end of the log, because such a log has no gap. The next batch records
+    /// the view's epoch as that of the log, if every participant has a directory and a node of its own.
+    pub fn update_rank(&mut self, view: &View, tally: &Tally) {
         let mut position = tally.acknowledged().and_then(|index| self.log.position(index));
         if let Some(Directory { journal, .. }) = &mut self.directory {
             position = Some(self.log.end());
@@ -147,7 +148,7 @@ impl Ledger {
             journal.set_snapshot(root.file);
             journal.adopt(&self.log);
         }
-        self.raise_rank(view, tally);
+        self.update_rank(view, tally);
     }
 
     /// Continues from the contents of a directory. One that was empty or damaged has no state (see `disk::opening`).

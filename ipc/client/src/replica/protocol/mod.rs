@@ -283,7 +283,7 @@ impl<T> Protocol<T> {
             let is_restored = active.try_restore(&mut self.ledger, current, now);
             if is_restored {
                 self.donor_timeout = DONOR_TIMEOUT;
-                // The replica may have expected to get the missed entries instead.
+                // If the replica first asked for the missed entries, `enter` has not failed its sent updates.
                 self.queue.fail_sent_updates();
             }
             if !active.holds_log() {
@@ -327,7 +327,7 @@ impl<T> Protocol<T> {
     }
 
     /// Wraps the state with which this replica starts.
-    pub fn adopt<S>(&self, state: S) -> Current<S> {
+    pub fn wrap_state<S>(&self, state: S) -> Current<S> {
         Current::new(state, self.version().clone())
     }
 

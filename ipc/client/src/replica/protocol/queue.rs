@@ -84,8 +84,8 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Called before a snapshot replaces the state. The replica cannot tell which of its sent updates the snapshot
-    /// includes, so they fail with `UnknownOutcome`. Reads are queued again.
+    /// Called when a snapshot is to replace the state, and again when it has done so. The replica cannot tell which of
+    /// its sent updates the snapshot includes, so they fail with `UnknownOutcome`. Reads are queued again.
     pub fn fail_sent_updates(&mut self) {
         self.send_again_from(0);
         self.fail(&Error::UnknownOutcome, |call| call.was_sent && call.update.is_some());

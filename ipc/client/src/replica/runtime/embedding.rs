@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::handle::Replica;
-use super::pending::Promise;
+use super::pending::Completer;
 use super::shared::{Caller, Shared};
 pub use crate::replica::public::{Notice, Observer, Spawn};
 use crate::replica::public::{ReplicaOptions, StateMachine, Status, Version};
@@ -81,14 +81,14 @@ impl<S: StateMachine> Replica<S> {
     /// then, the replica's thread calls `then` once.
     pub fn submit_then(&self, update: &[u8], then: impl FnOnce(Result<S::Output>) + Send + 'static) -> Result<()> {
         let then = Box::new(then);
-        self.shared.offer(Some(update), self.timeout, || Caller::Update(Promise::calling(then)))
+        self.shared.offer(Some(update), self.timeout, || Caller::Update(Completer::calling(then)))
     }
 
     /// As [`Replica::submit_then`], for a consistent read. While `then` runs with `Ok`, the state is locked, and
     /// includes every update that had succeeded before this call.
     pub fn barrier_then(&self, then: impl FnOnce(Result<()>) + Send + 'static) -> Result<()> {
         let then = Box::new(|passed: Result<u64>| then(passed.map(drop)));
-        self.shared.offer(None, self.timeout, || Caller::Barrier(Promise::calling(then)))
+        self.shared.offer(None, self.timeout, || Caller::Barrier(Completer::calling(then)))
     }
 
     /// [`Replica::read_with_version`] with a timeout of its own.

@@ -300,7 +300,7 @@ impl<S: StateMachine> Drop for Replica<S> {
     fn drop(&mut self) {
         self.shared.close(Error::Stopped("it was dropped"));
         // Wait for the replica's thread, unless this is that thread. The join fails only after a panic. The panic hook
-        // has printed that, and every pending call has got an error when its promise was dropped.
+        // has printed that, and every pending call has got an error when its completer was dropped.
         // The C library never drops on that thread. It avoids `current`, whose record valgrind reports as a leak.
         let Some(thread) = self.thread.take() else { return };
         if self.shared.is_embedded() || thread.thread().id() != std::thread::current().id() {

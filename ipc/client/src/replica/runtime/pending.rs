@@ -31,7 +31,7 @@ pub struct Pending<T> {
 
 /// The sending half of a [`Pending`], which the replica's thread holds. Dropping it without a result reports an unknown
 /// outcome.
-pub struct Promise<T>(Option<Recipient<T>>);
+pub struct Completer<T>(Option<Recipient<T>>);
 
 enum Recipient<T> {
     Slot(Arc<Slot<T>>),
@@ -52,15 +52,15 @@ struct Content<T> {
     waker: Option<Waker>,
 }
 
-pub fn pair<T>(deadline: Option<Instant>, overdue: Error) -> (Promise<T>, Pending<T>) {
+pub fn pair<T>(deadline: Option<Instant>, overdue: Error) -> (Completer<T>, Pending<T>) {
     let slot = Arc::new(Slot { content: Mutex::new(Content { result: None, waker: None }), filled: Condvar::new() });
     let limit = deadline.and_then(|deadline| deadline.checked_add(GRACE));
-    (Promise(Some(Recipient::Slot(Arc::clone(&slot)))), Pending { slot, limit, overdue })
+    (Completer(Some(Recipient::Slot(Arc::clone(&slot)))), Pending { slot, limit, overdue })
 }
 
-impl<T> Promise<T> {
-    pub fn calling(callback: Callback<T>) -> Promise<T> {
-        Promise(Some(Recipient::Callback(callback)))
+impl<T> Completer<T> {
+    pub fn calling(callback: Callback<T>) -> Completer<T> {
+        Completer(Some(Recipient::Callback(callback)))
     }
 
     pub fn complete(&mut self, result: Result<T>) {
@@ -80,7 +80,7 @@ impl<T> Promise<T> {
     }
 }
 
-impl<T> Drop for Promise<T> {
+impl<T> Drop for Completer<T> {
     fn drop(&mut self) {
         self.complete(Err(Error::UnknownOutcome));
     }

@@ -14,7 +14,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 use parking_lot::{Condvar, Mutex};
 
 use super::lock::Lock;
-use super::pending::{self, Pending, Promise};
+use super::pending::{self, Completer, Pending};
 use crate::replica::disk::Opened;
 use crate::replica::model::current::Current;
 use crate::replica::model::wire;
@@ -30,8 +30,8 @@ const PENDING_BYTES_MAX: usize = 16 << 20;
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
 pub enum Caller<O> {
-    Update(Promise<O>),
-    Barrier(Promise<u64>),
+    Update(Completer<O>),
+    Barrier(Completer<u64>),
 }
 
 pub struct Request<O> {
@@ -219,7 +219,7 @@ impl<S: StateMachine> Shared<S> {
             was_full: false,
         };
         Ok(Shared {
-            current: Lock::new(protocol.adopt(state)),
+            current: Lock::new(protocol.wrap_state(state)),
             inbox: Mutex::new(inbox),
             threads: Condvar::new(),
             #[cfg(feature = "tokio")]
@@ -244,7 +244,7 @@ impl<S: StateMachine> Shared<S> {
         }
     }
 
-    /// Copies an update into the inbox, and wakes the replica's thread. That thread holds the `Promise` of the returned
+    /// Copies an update into the inbox, and wakes the replica's thread. That thread holds the `Completer` of the returned
     /// `Pending` until the update has a result.
     pub fn submit(&self, update: &[u8], timeout: Duration) -> Result<Pending<S::Output>> {
         let (request, pending) = self.prepare_update(update, timeout)?;
@@ -262,18 +262,18 @@ impl<S: StateMachine> Shared<S> {
     pub fn prepare_update(&self, update: &[u8], timeout: Duration) -> Result<Prepared<S::Output, S::Output>> {
         let update = Some(copy_update(update)?);
         let deadline = Instant::now().checked_add(timeout);
-        let (promise, pending) = pending::pair(deadline, Error::UnknownOutcome);
-        Ok((Request { update, deadline, caller: Caller::Update(promise) }, pending))
+        let (completer, pending) = pending::pair(deadline, Error::UnknownOutcome);
+        Ok((Request { update, deadline, caller: Caller::Update(completer) }, pending))
     }
 
     pub fn prepare_barrier(&self, timeout: Duration) -> Prepared<S::Output, u64> {
         let deadline = Instant::now().checked_add(timeout);
-        let (promise, pending) = pending::pair(deadline, self.public(Error::Unavailable(Wait::State)));
-        (Request { update: None, deadline, caller: Caller::Barrier(promise) }, pending)
+        let (completer, pending) = pending::pair(deadline, self.public(Error::Unavailable(Wait::State)));
+        (Request { update: None, deadline, caller: Caller::Barrier(completer) }, pending)
     }
 
     /// Queues an update or a barrier without waiting, or returns [`Error::Full`]. `caller` runs only if the call is
-    /// queued, because dropping its promise would report an outcome.
+    /// queued, because dropping its completer would report an outcome.
     pub fn offer(
         &self,
         update: Option<&[u8]>,

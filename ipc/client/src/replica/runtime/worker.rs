@@ -1,7 +1,7 @@
 //! The replica's thread, which connects the protocol to the group, the disk, the state and the callers.
 //!
-//! The thread repeats `step`. Only `apply` and a snapshot lock the application's state, so `receive` and `flush` also
-//! run while the state writes a snapshot.
+//! The thread repeats `step`. After the start, only `apply` and a snapshot lock the application's state, so `receive`
+//! and `flush` also run while the state writes a snapshot.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -27,8 +27,8 @@ use crate::{event, Error, Event, Group, Result};
 
 /// The maximum number of events, and of message bytes, that the thread receives before it acknowledges and applies
 /// their entries.
-const BATCH: usize = 1024;
-const BATCH_BYTES: usize = 8 << 20;
+const EVENTS_MAX: usize = 1024;
+const EVENT_BYTES_MAX: usize = 8 << 20;
 /// How often timeouts are checked.
 const TICK_MS: u8 = 100;
 /// The pause before a send is retried under backpressure.
@@ -103,7 +103,7 @@ impl<S: StateMachine> Worker<S> {
         Ok(())
     }
 
-    /// Passes the disk's results and at most one batch of events to the protocol. Returns true if it can pass no more.
+    /// Passes the disk's results and a limited number of events to the protocol. Returns true if it can pass no more.
     fn receive(&mut self, now: Instant) -> Result<bool> {
         if let Some(disk) = &self.disk {
             while let Some(done) = disk.try_recv()? {
@@ -111,7 +111,7 @@ impl<S: StateMachine> Worker<S> {
             }
         }
         let mut bytes = 0;
-        for _ in 0..BATCH {
+        for _ in 0..EVENTS_MAX {
             if !self.protocol.can_receive() {
                 return Ok(true);
             }
@@ -125,7 +125,7 @@ impl<S: StateMachine> Worker<S> {
                 Event::Message(message) => {
                     self.protocol.on_message(message.sender, &message.data, now)?;
                     bytes += message.data.len();
-                    if bytes >= BATCH_BYTES {
+                    if bytes >= EVENT_BYTES_MAX {
                         break;
                     }
                 }
@@ -154,17 +154,17 @@ impl<S: StateMachine> Worker<S> {
     }
 }
 
-/// Completes the promise of a call, which wakes its caller.
+/// Gives a call its result, which wakes its caller.
 fn finish<O>(mut call: Call<Caller<O>>, outcome: Outcome<O>, finished: &mut Load) {
     finished.calls += 1;
     finished.bytes += call.len();
     match (&mut call.caller, outcome) {
-        (Caller::Update(promise), Outcome::Applied(output)) => promise.complete(Ok(output)),
-        (Caller::Update(promise), Outcome::Failed(error)) => promise.complete(Err(error)),
-        (Caller::Barrier(promise), Outcome::Passed(restores)) => promise.complete(Ok(restores)),
-        (Caller::Barrier(promise), Outcome::Failed(error)) => promise.complete(Err(error)),
+        (Caller::Update(completer), Outcome::Applied(output)) => completer.complete(Ok(output)),
+        (Caller::Update(completer), Outcome::Failed(error)) => completer.complete(Err(error)),
+        (Caller::Barrier(completer), Outcome::Passed(restores)) => completer.complete(Ok(restores)),
+        (Caller::Barrier(completer), Outcome::Failed(error)) => completer.complete(Err(error)),
         // A call gets the outcome of the other kind of call only if another replica's entry had the same id as this
-        // call. Dropping the promise reports `UnknownOutcome`.
+        // call. Dropping the completer reports `UnknownOutcome`.
         (Caller::Update(_), Outcome::Passed(_)) | (Caller::Barrier(_), Outcome::Applied(_)) => {}
     }
 }

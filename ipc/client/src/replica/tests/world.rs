@@ -271,7 +271,7 @@ impl World {
         // The clocks of the nodes are far apart.
         let clock = (u64::from(self.counter) + 100 * u64::from(node)) << 32;
         let mut protocol = Protocol::new(member, u64::from(self.counter) << 32, clock, options);
-        let mut current = protocol.adopt(state);
+        let mut current = protocol.wrap_state(state);
         let disk = opened.map(|opened| DiskWork::recover(opened, &mut protocol, &mut current, self.now));
         let held = current.state.bytes.clone();
         let release = self.releases.get(&node).copied().unwrap_or(Release::Current);
