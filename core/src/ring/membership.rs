@@ -7,7 +7,8 @@
 //! # Terms
 //!
 //! - A *promise* to node X says: "until time T, I will not be quorate in a ring without you". The promises that a node
-//!   holds are its *lease*. When the lease expires, the node *steps down*: it gives up quorum.
+//!   holds are its *lease*. When the lease expires, the node *steps down*: it gives up quorum. It does so by
+//!   forming a ring without the members whose promises have lapsed, or by suspending quorum if that ring is late.
 //! - A *leased ring* is one whose members all use fast membership. The *watched ring* is the latest leased ring whose
 //!   regular token has reached this node. Its `Terms` are the timeouts that its members have agreed on.
 //! - A *classic* node, ring or gather follows corosync's rules and has no leases.
@@ -24,7 +25,7 @@
 //!
 //! # Structure
 //!
-//! [`Membership`] only routes inputs. Fast membership decides *who* the members are, and returns a [`Demand`].
+//! [`Membership`] mainly routes inputs. Fast membership decides *who* the members are, and returns a [`Demand`].
 //! Formation then moves Totem through its states, and returns a [`Transition`] for the rest of the ring. Each module
 //! imports nothing from the rows above its own:
 //!

@@ -1,8 +1,8 @@
 //! The *terms* of a ring with fast membership: the two timeouts that its members have agreed on, and derived times.
 //!
 //! Members give each other *promises*: "until this time, I will not be quorate in a ring without you". A node relies on
-//! the promises that it holds, its *lease*, for slightly less time than they bind their makers. The difference, the
-//! *guard time*, lets it give up quorum before the others remove it. See `membership` for the protocol.
+//! the promises that it holds, its *lease*, for slightly less time than they bind their makers. The difference lets
+//! it give up quorum before the others remove it. See `membership` for the protocol.
 
 use crate::config::{FailureConfig, Inherited, NodeConfig};
 use crate::time::{Instant, Span};
@@ -43,7 +43,7 @@ impl From<FailureConfig> for Terms {
 }
 
 impl Terms {
-    /// How long a promise of full length binds its maker: the failure timeout plus the guard time. If the guard time
+    /// How long a promise of full length binds its maker: the failure timeout plus a *guard time*. If the guard time
     /// were taken out of the timeout, the holder would give up quorum earlier than corosync would remove it.
     pub fn promise(self) -> Span {
         self.timeout + (self.margin() + self.timeout / 100).min(GUARD_MAX)

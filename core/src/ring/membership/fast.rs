@@ -1,6 +1,6 @@
 //! Fast membership: decides who the members of the next ring are, and whether that ring may form.
 //!
-//! [`FastMembership`] owns the parts for that. It cannot change Totem's state, and instead returns a `Demand` to
+//! [`FastMembership`] owns the parts for that. It never moves Totem to another state, and instead returns a `Demand` to
 //! `formation`. Its own steps are four types. Each borrows the parts that it may change, and uses only those below it:
 //!
 //! | step | does |
@@ -436,13 +436,13 @@ impl FastMembership {
         self.admission.check(totem.state(), totem.members(), me);
         self.leases.check();
         self.monitor.assert_invariants(self.leases.watched());
-        self.check_members(totem, me);
+        self.assert_members(totem, me);
         if totem.is_gathering() {
-            self.check_proposal(totem, me);
+            self.assert_proposal(totem, me);
         }
     }
 
-    fn check_members(&self, totem: &Totem, me: NodeId) {
+    fn assert_members(&self, totem: &Totem, me: NodeId) {
         let watched = self.leases.watched();
         assert!(watched.get(me).is_none(), "a node does not watch itself");
         if watched.terms().is_none() {
@@ -458,7 +458,7 @@ impl FastMembership {
         }
     }
 
-    fn check_proposal(&self, totem: &Totem, me: NodeId) {
+    fn assert_proposal(&self, totem: &Totem, me: NodeId) {
         if totem.round().is_closed() {
             let decided = self.situation(totem).proposal(me);
             assert_eq!(totem.round().proposed(), decided, "a closed gather proposes the remaining members, or a merge");

@@ -220,7 +220,7 @@ impl Monitor {
         }
         let has_quorum_provider = check.rule.quorate_members.is_some();
         if has_quorum_provider && env.rules.on(Mutation::MinorityRing) {
-            check.leases.step_down();
+            check.leases.suspend_quorum();
             return None;
         }
         Some(Demand::Resign)

@@ -11,8 +11,8 @@
 //! id) then sends the commit token. Its first rotation collects each member's state on its old ring, and its second
 //! rotation distributes the result. After recovery the ring is installed, and its services synchronize.
 //!
-//! Each arrow is one method of [`Totem`], which asserts the state that it starts from. `formation` decides when to call
-//! them. Nothing here knows of promises, and only a classic gather chooses members itself.
+//! Each arrow is one method of [`Totem`], and a debug build asserts the state that it starts from. `formation` decides
+//! when to call them. Nothing here makes or checks a promise, and only a classic gather chooses members itself.
 
 pub mod lists;
 mod merge_detector;

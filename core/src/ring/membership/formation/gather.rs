@@ -139,7 +139,7 @@ impl Gather<'_> {
             return false;
         }
 
-        let permit = self.permit(&members);
+        let permit = self.permit_or_wait(&members);
         if permit.is_none() {
             return false;
         }
@@ -150,7 +150,7 @@ impl Gather<'_> {
     /// Requests the permit for a ring of these sorted members. During a reprieve, only a merged ring gets one. If
     /// promises to other nodes forbid the ring, this node stops renewing them by rejecting the members that the ring
     /// lacks, and tries again when the promises have expired.
-    fn permit(&mut self, members: &[NodeId]) -> Option<Permit> {
+    fn permit_or_wait(&mut self, members: &[NodeId]) -> Option<Permit> {
         let env = self.call.env;
         let situation = self.situation();
         if situation.admission.merge().is_none() {
@@ -164,6 +164,7 @@ impl Gather<'_> {
             Ok(permit) => Some(permit),
             Err(permitted_from) => {
                 self.await_permit(members, Vec::new(), permitted_from);
+                // The demand for a gather is dropped, because this node is already in one.
                 self.removal().keep_only(members);
                 None
             }
@@ -207,7 +208,7 @@ impl Gather<'_> {
 
         // This node may have made further promises since step 2, so it asks again.
         let members = self.totem.round().proposed();
-        let permit = self.permit(&members)?;
+        let permit = self.permit_or_wait(&members)?;
         self.fast.on_consensus();
         if members.first() != Some(&env.me) {
             return None;
@@ -227,7 +228,7 @@ impl Gather<'_> {
 
     /// Handles the representative's commit `token` for the proposed ring. Each member needs a permit of its own.
     pub fn on_commit_token(&mut self, token: CommitToken) -> Option<Transition> {
-        let permit = self.permit(&token.addrs)?;
+        let permit = self.permit_or_wait(&token.addrs)?;
         self.commit_to(token, permit)
     }
 

@@ -106,7 +106,7 @@ impl Leases {
     }
 
     /// Suspends quorum, because the lease has expired.
-    pub fn step_down(&mut self) {
+    pub fn suspend_quorum(&mut self) {
         self.suspension.step_down();
     }
 

@@ -45,7 +45,7 @@ impl State {
     }
 }
 
-/// A state change that the failure detector or the admission of foreign nodes requests.
+/// A state change that fast membership or a change of the timeouts requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Demand {
     /// End the current ring or the attempt to form one, if there is either, and propose the next ring.
