@@ -44,6 +44,8 @@ fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(config("  two_node: 1").short_timeouts());
     lab.form(&[Engine::Evensong; 2]);
+    // The ring is reported before votequorum has synchronized, and only that ends the wait for all nodes.
+    lab.wait_until("both nodes are quorate", || view(&lab, &[1, 2]).starts_with("quorate 1"));
     for delay in [0, 5, 10, 20, 50, 100, 500, 2000] {
         lab.node(2).kill();
         lab.node(2).launch(Engine::Evensong);
@@ -59,7 +61,9 @@ fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
         );
         // libquorum's verdict must match libvotequorum's flags; 0x7 is two_node, quorate and wait_for_all.
         assert_eq!(state.starts_with("quorate 1"), state.contains("flags 0x7"), "the libraries disagree: {state}");
-        assert!(view(&lab, &[1]).starts_with("quorate 1"), "node 1 has seen node 2, so it must stay quorate");
+        let state = view(&lab, &[1]);
+        let log = lab.node(1).log();
+        assert!(state.starts_with("quorate 1"), "node 1 has seen node 2, so it must stay quorate: {state}\n{log}");
         lab.heal();
         lab.wait_for_ring(&[1, 2]);
     }
