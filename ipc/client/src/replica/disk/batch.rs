@@ -35,6 +35,9 @@ pub fn encode(batch: &Batch, salt: u64, serial: u64) -> Vec<u8> {
 
 /// A batch that has been read, and whose checksums are right.
 pub struct StoredBatch<'a> {
+    pub serial: u64,
+    /// Where it begins in its segment.
+    pub offset: usize,
     /// Its header and payload.
     pub bytes: &'a [u8],
     pub applied: u64,
@@ -43,12 +46,18 @@ pub struct StoredBatch<'a> {
 }
 
 impl<'a> StoredBatch<'a> {
-    /// Decodes the batch at the start of `bytes`, if it is whole and has this serial number.
-    pub fn decode(bytes: &'a [u8], salt: u64, serial: u64) -> Option<StoredBatch<'a>> {
-        let [found, len, checksum] = label::decode_numbers(TAG, salt, bytes.get(..HEADER)?)?;
+    /// The first whole batch in `segment` from `offset` on whose serial number is at least `least`.
+    pub fn find(segment: &'a [u8], offset: usize, salt: u64, least: u64) -> Option<StoredBatch<'a>> {
+        let starts = (offset..segment.len()).filter(|at| segment[*at] == TAG[0]);
+        starts.filter_map(|at| StoredBatch::decode(segment, at, salt)).find(|batch| batch.serial >= least)
+    }
+
+    fn decode(segment: &'a [u8], offset: usize, salt: u64) -> Option<StoredBatch<'a>> {
+        let bytes = &segment[offset..];
+        let [serial, len, checksum] = label::decode_numbers(TAG, salt, bytes.get(..HEADER)?)?;
         let end = usize::try_from(len).ok()?.checked_add(HEADER)?;
         let mut payload = bytes.get(HEADER..end)?;
-        if found != serial || u64::from(crc32fast::hash(payload)) != checksum {
+        if u64::from(crc32fast::hash(payload)) != checksum {
             return None;
         }
         let applied = take_u64(&mut payload)?;
@@ -57,7 +66,11 @@ impl<'a> StoredBatch<'a> {
             let after = Position::take(&mut payload)?;
             runs.push(Run { after, entries: take_bytes(&mut payload)? });
         }
-        Some(StoredBatch { bytes: &bytes[..end], applied, runs, standing: payload })
+        Some(StoredBatch { serial, offset, bytes: &bytes[..end], applied, runs, standing: payload })
+    }
+
+    pub fn end(&self) -> usize {
+        self.offset + self.bytes.len()
     }
 
     pub fn lowest(&self) -> Option<u64> {
@@ -85,6 +98,12 @@ impl<'a> StoredBatch<'a> {
 pub fn has_header_after(bytes: &[u8], salt: u64, serial: u64) -> bool {
     let mut headers = bytes.windows(HEADER).filter_map(|window| label::decode_numbers(TAG, salt, window));
     headers.any(|[found, _, _]| found > serial)
+}
+
+/// Whether `bytes` begin with the header of a batch that another directory has written.
+pub fn is_foreign(bytes: &[u8], salt: u64) -> bool {
+    let label = bytes.get(..HEADER).and_then(|header| label::decode(TAG, header));
+    label.is_some_and(|label| label.salt != salt)
 }
 
 /// Rebuilds the log after a version from the runs of consecutive batches.
@@ -124,6 +143,10 @@ impl Chain {
             log.push(image::take_entry(&mut entries)?);
         }
         Some(log)
+    }
+
+    pub fn log(&self) -> Option<&Log> {
+        self.log.as_ref()
     }
 
     pub fn into_log(self) -> Option<Log> {

@@ -2,18 +2,19 @@
 
 use std::fs::{self, DirBuilder, OpenOptions, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-use nix::errno::Errno;
 
 use crate::replica::public::Source;
 
 /// How long a start waits for the lock. A replica that has just been dropped or killed may still be closing its files.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 const LOCK_RETRY: Duration = Duration::from_millis(10);
+/// How often a failed read is repeated, and after which pause. A path to a disk can fail for a moment.
+const READ_RETRIES: u32 = 3;
+const READ_RETRY: Duration = Duration::from_millis(50);
 
 /// A directory. A change of its names is permanent only after `sync`.
 pub trait Files: Send + Sync {
@@ -25,6 +26,10 @@ pub trait Files: Send + Sync {
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     /// Moves a file into a subdirectory, which it creates if necessary.
     fn move_into(&self, name: &str, subdirectory: &str) -> io::Result<()>;
+    /// Gives files a second name in such a subdirectory, unless they have it.
+    fn link_into(&self, names: &[String], subdirectory: &str) -> io::Result<()>;
+    /// Where the directory is, for messages.
+    fn path(&self) -> &Path;
     fn sync(&self) -> io::Result<()>;
 }
 
@@ -34,6 +39,8 @@ pub trait File: Source {
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
     fn truncate(&self, size: u64) -> io::Result<()>;
     fn sync(&self) -> io::Result<()>;
+    /// Whether the path by which it was opened still leads to it.
+    fn is_in_place(&self) -> io::Result<bool>;
 
     fn read_all(&self) -> io::Result<Vec<u8>> {
         self.read_range(0, self.size()?)
@@ -137,6 +144,23 @@ impl Files for LockedDirectory {
         sync_directory(&target)
     }
 
+    fn link_into(&self, names: &[String], subdirectory: &str) -> io::Result<()> {
+        let target = self.path.join(subdirectory);
+        create_directory(&target)?;
+        for name in names {
+            let from = self.path.join(name);
+            match fs::hard_link(&from, target.join(name)) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                linked => linked.map_err(failure("keep a link to", &from))?,
+            }
+        }
+        sync_directory(&target)
+    }
+
+    fn path(&self) -> &Path {
+        &self.path
+    }
+
     fn sync(&self) -> io::Result<()> {
         self.handle.sync_all().map_err(failure("sync", &self.path))
     }
@@ -157,13 +181,14 @@ struct OpenFile {
 
 impl Source for OpenFile {
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        let Err(error) = self.file.read_exact_at(buffer, offset) else { return Ok(()) };
-        let is_bad_sector = error.raw_os_error() == Some(Errno::EIO as i32);
-        let error = failure("read", &self.path)(error);
-        if is_bad_sector {
-            return Err(damage(error.to_string()));
+        for _ in 0..READ_RETRIES {
+            match self.file.read_exact_at(buffer, offset) {
+                Ok(()) => return Ok(()),
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => break,
+                Err(_) => std::thread::sleep(READ_RETRY),
+            }
         }
-        Err(error)
+        self.file.read_exact_at(buffer, offset).map_err(failure("read", &self.path))
     }
 
     fn as_std(&self) -> Option<&fs::File> {
@@ -187,5 +212,16 @@ impl File for OpenFile {
 
     fn sync(&self) -> io::Result<()> {
         self.file.sync_data().map_err(failure("sync", &self.path))
+    }
+
+    fn is_in_place(&self) -> io::Result<bool> {
+        let named = match fs::metadata(&self.path) {
+            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+                return Ok(false);
+            }
+            named => named?,
+        };
+        let own = self.file.metadata()?;
+        Ok(own.dev() == named.dev() && own.ino() == named.ino())
     }
 }

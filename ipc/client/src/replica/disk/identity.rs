@@ -5,12 +5,15 @@
 use std::io;
 
 use super::files::{damage, Files};
-use super::label::{self, Tag, FORMAT};
+use super::label::{self, Tag};
 use crate::replica::fields::{put_u64s, take_u64};
 
 pub const NAME: &str = "identity";
 const UNFINISHED: &str = "identity.new";
 const TAG: Tag = *b"evri";
+/// The format that this release writes. Format 1, of release 0.7.0, is a subset of it, so a start migrates a directory by
+/// replacing only this file.
+const FORMAT: u32 = 2;
 
 /// The replica that uses a directory.
 #[derive(Clone, Copy, Debug)]
@@ -24,37 +27,60 @@ pub fn write(files: &dyn Files, owner: Owner<'_>, salt: u64) -> io::Result<()> {
     put_u64s(&mut body, [owner.node.into()]);
     body.extend_from_slice(owner.group.as_bytes());
     let file = files.create(UNFINISHED)?;
-    file.write(0, &label::encode(TAG, salt, &body))?;
+    file.write(0, &label::encode(TAG, FORMAT, salt, &body))?;
     file.sync()?;
     files.rename(UNFINISHED, NAME)?;
     files.sync()
 }
 
-/// Returns the directory's salt, or the reason why `owner` must not use the directory.
-pub fn check(files: &dyn Files, owner: Owner<'_>) -> io::Result<u64> {
-    let bytes = files.open(NAME)?.read_all()?;
-    let invalid = || damage(format!("{NAME} does not match its checksum"));
-    let label = label::decode(TAG, &bytes).ok_or_else(invalid)?;
-    if label.format != FORMAT {
-        return Err(io::Error::other(format!(
-            "it has the newer format {}, and this release reads format {FORMAT}: run the release that has written it",
-            label.format
-        )));
+/// What the file says.
+pub struct Identity {
+    pub group: String,
+    pub node: u64,
+    pub salt: u64,
+    format: u32,
+}
+
+impl Identity {
+    pub fn read(files: &dyn Files) -> io::Result<Identity> {
+        let bytes = files.open(NAME)?.read_all()?;
+        let invalid = || damage(format!("{NAME} does not match its checksum"));
+        let label = label::decode(TAG, &bytes).ok_or_else(invalid)?;
+        if label.format > FORMAT {
+            return Err(io::Error::other(format!(
+                "it has the newer format {}, and this release reads format {FORMAT}: run the release that has written it",
+                label.format
+            )));
+        }
+        let mut group = label.body;
+        let node = take_u64(&mut group).ok_or_else(invalid)?;
+        let group = String::from_utf8_lossy(group).into_owned();
+        Ok(Identity { group, node, salt: label.salt, format: label.format })
     }
-    let mut group = label.body;
-    let node = take_u64(&mut group).ok_or_else(invalid)?;
-    if group != owner.group.as_bytes() {
-        return Err(io::Error::other(format!(
-            "it belongs to the group {:?}, and not to {:?}: give each group a directory of its own",
-            String::from_utf8_lossy(group),
-            owner.group
-        )));
+
+    pub fn needs_migration(&self) -> bool {
+        self.format < FORMAT
     }
-    if node != u64::from(owner.node) {
-        return Err(io::Error::other(format!(
-            "it belongs to node {node}, and this is node {}: give each node a directory of its own",
-            owner.node
-        )));
+
+    /// Returns the reason why `owner` must not use the directory, if there is one.
+    pub fn check(&self, owner: Owner<'_>) -> io::Result<()> {
+        let Identity { group, node, .. } = self;
+        if group != owner.group {
+            return Err(io::Error::other(format!(
+                "it belongs to the group {group:?}, and not to {:?}: to use its data, join under that name; another \
+                 group needs a directory of its own",
+                owner.group
+            )));
+        }
+        if *node != u64::from(owner.node) {
+            return Err(io::Error::other(format!(
+                "it belongs to node {node}, and this is node {}. If this host has had that id, as before a change of \
+                 its address, keep the directory: set `nodeid: {node}` in this node's section of the nodelist in \
+                 corosync.conf on all nodes, and restart the daemons. If the directory comes from another host, take \
+                 it back there",
+                owner.node
+            )));
+        }
+        Ok(())
     }
-    Ok(label.salt)
 }

@@ -6,8 +6,8 @@
 
 use crate::replica::fields::put_u64s;
 
-/// The version of the format that this release reads and writes.
-pub const FORMAT: u32 = 1;
+/// The version in every label but that of the file `identity`, which has the format of the whole directory.
+const FORMAT: u32 = 1;
 /// The bytes of a label besides its body.
 pub const OVERHEAD: usize = 20;
 
@@ -20,10 +20,10 @@ pub struct Label<'a> {
     pub body: &'a [u8],
 }
 
-pub fn encode(tag: Tag, salt: u64, body: &[u8]) -> Vec<u8> {
+pub fn encode(tag: Tag, format: u32, salt: u64, body: &[u8]) -> Vec<u8> {
     let mut label = Vec::with_capacity(OVERHEAD + body.len());
     label.extend(tag);
-    label.extend(FORMAT.to_le_bytes());
+    label.extend(format.to_le_bytes());
     label.extend(salt.to_le_bytes());
     label.extend_from_slice(body);
     let checksum = crc32fast::hash(&label);
@@ -47,7 +47,7 @@ pub fn decode(tag: Tag, bytes: &[u8]) -> Option<Label<'_>> {
 pub fn encode_numbers<const N: usize>(tag: Tag, salt: u64, numbers: [u64; N]) -> Vec<u8> {
     let mut body = Vec::with_capacity(8 * N);
     put_u64s(&mut body, numbers);
-    encode(tag, salt, &body)
+    encode(tag, FORMAT, salt, &body)
 }
 
 /// Decodes the output of `encode_numbers`. `None` also for a label of another format or directory.

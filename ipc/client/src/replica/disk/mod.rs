@@ -4,20 +4,27 @@
 //! `docs/internals/REPLICATION.md` has the argument why no acknowledged update is lost, and `docs/reference/FORMATS.md`
 //! lists the files. Their formats are permanent.
 
+mod aside;
 mod batch;
+mod catalog;
+mod export;
 mod files;
 mod identity;
 mod jobs;
 mod label;
 mod opening;
+mod reading;
 mod replay;
 mod segments;
 mod snapshot;
+mod verification;
+mod writer;
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::Arc;
 
+use self::catalog::Catalog;
 #[cfg(test)]
 pub use self::files::File;
 pub use self::files::Files;
@@ -26,11 +33,11 @@ pub use self::identity::Owner;
 pub use self::jobs::JobRunner;
 pub use self::opening::{open, Opened};
 pub use self::replay::Contents;
-pub use self::segments::LogWriter;
+pub use self::writer::LogWriter;
 use crate::replica::model::work::Limits;
 use crate::{Error, Result};
 
-const LIMITS: Limits = Limits { segment: 4 << 20, log: 8 << 20, catch_up: 128 << 20 };
+const LIMITS: Limits = Limits { segment: 4 << 20, log: 8 << 20, catch_up: 32 << 20, chunk: 256 << 10 };
 
 /// A directory whose identity is known.
 #[derive(Clone)]
@@ -38,6 +45,7 @@ pub struct Home {
     files: Arc<dyn Files>,
     salt: u64,
     limits: Limits,
+    catalog: Arc<Catalog>,
 }
 
 /// Locks and opens the directory at `path`. This reads all its files.

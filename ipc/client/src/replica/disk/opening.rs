@@ -1,17 +1,18 @@
-//! Opens a directory at a replica's start: verifies every file, cuts off a torn end, and sets damaged files aside.
+//! Opens a directory at a replica's start: verifies it, migrates it, cuts off a torn end, and sets damaged files aside.
 //!
-//! Nothing is changed before all files are verified. `docs/internals/REPLICATION.md` explains how a torn end is told
-//! from damage, and why a damaged directory must be given up as a whole.
+//! Nothing is changed before all files are verified. An operation that fails is no damage: the start fails, and the
+//! files stay. `docs/internals/REPLICATION.md` explains why a damaged directory must be given up as a whole.
 
 use std::io;
-use std::ops::Range;
 use std::sync::Arc;
 
 use super::files::{damage, is_damage, Files};
-use super::identity::{self, Owner};
-use super::replay::{Contents, Stored};
-use super::segments::{self, LogWriter, Segment};
-use super::{batch, snapshot, Home};
+use super::identity::{self, Identity, Owner};
+use super::replay::Contents;
+use super::segments::{self, Segment, MARK_FILE};
+use super::verification::VerifiedLog;
+use super::writer::{End, LogWriter};
+use super::{aside, snapshot, Home};
 use crate::replica::model::work::{Limits, Standing};
 use crate::replica::public::Found;
 
@@ -27,7 +28,7 @@ pub struct Opened {
 /// Opens a directory. `new_salt` must be random. The error says why the directory cannot be used.
 pub fn open(files: Arc<dyn Files>, owner: Owner<'_>, new_salt: u64, limits: Limits) -> io::Result<Opened> {
     let names = files.list()?;
-    let fresh = Home { files, salt: new_salt, limits };
+    let fresh = Home { files, salt: new_salt, limits, catalog: Arc::default() };
     if !names.iter().any(|name| name == identity::NAME || has_data(name)) {
         return initialize(&fresh, owner);
     }
@@ -35,146 +36,78 @@ pub fn open(files: Arc<dyn Files>, owner: Owner<'_>, new_salt: u64, limits: Limi
         Err(error) if is_damage(&error) => error,
         opened => return opened,
     };
-    let subdirectory = set_aside(&*fresh.files, &names)?;
+    let damaged = Vec::from_iter(names.iter().filter(|name| has_data(name) || *name == MARK_FILE).cloned());
+    let moved = aside::move_damaged(&*fresh.files, &damaged, &names);
+    let subdirectory = moved.map_err(|error| io::Error::other(format!("{reason}, and {error}")))?;
     let damage = Some(format!("{reason}, so the files were moved to {subdirectory}"));
     Ok(Opened { found: Found::Damaged, damage, ..initialize(&fresh, owner)? })
 }
 
 fn has_data(name: &str) -> bool {
-    super::number_of(segments::PREFIX, name).is_some() || super::number_of(snapshot::PREFIX, name).is_some()
+    super::number_of(segments::PREFIX, name).is_some() || snapshot::number_of(name).is_some()
 }
 
 fn initialize(home: &Home, owner: Owner<'_>) -> io::Result<Opened> {
-    let writer = LogWriter::new(home, Vec::new(), 1)?;
+    let names = home.files.list()?;
+    let writer = LogWriter::new(home, End::OF_EMPTY_LOG, &names)?;
     identity::write(&*home.files, owner, home.salt)?;
-    let contents = Contents { home: home.clone(), standing: Standing::default(), stored: None };
+    let contents =
+        Contents { home: home.clone(), standing: Standing::default(), snapshot: None, leftovers: Vec::new() };
     Ok(Opened { found: Found::Empty, damage: None, contents, writer })
-}
-
-/// Moves the replica's files into a new subdirectory, and returns its name.
-fn set_aside(files: &dyn Files, names: &[String]) -> io::Result<String> {
-    let taken = names.iter().filter_map(|name| name.strip_prefix("damaged-")?.parse::<u32>().ok());
-    let subdirectory = format!("damaged-{}", u64::from(taken.max().unwrap_or(0)) + 1);
-    // The identity goes first. If the power fails halfway, the remaining files cannot pass for an intact directory.
-    if names.iter().any(|name| name == identity::NAME) {
-        files.move_into(identity::NAME, &subdirectory)?;
-        files.sync()?;
-    }
-    for name in names {
-        if has_data(name) || name == segments::MARK {
-            files.move_into(name, &subdirectory)?;
-        }
-    }
-    files.sync()?;
-    Ok(subdirectory)
 }
 
 fn open_existing(fresh: &Home, owner: Owner<'_>, names: &[String]) -> io::Result<Opened> {
     if !names.iter().any(|name| name == identity::NAME) {
         return Err(damage(format!("{} is missing", identity::NAME)));
     }
-    let home = Home { salt: identity::check(&*fresh.files, owner)?, ..fresh.clone() };
-    let log = VerifiedLog::read(&home, names)?;
-    let stored = log.find_state(&home)?;
+    let identity = Identity::read(&*fresh.files)?;
+    identity.check(owner)?;
+    let home = Home { salt: identity.salt, catalog: Arc::default(), ..fresh.clone() };
+    let mut log = VerifiedLog::read(&home, names)?;
+    let snapshot = log.find_state(&home, names)?;
 
-    log.repair_end(&home)?;
-    let mut needed = Vec::from_iter(log.segments.iter().map(Segment::name));
-    needed.push(snapshot::name(log.standing.snapshot));
-    for name in names {
-        if has_data(name) && !needed.contains(name) {
-            home.files.remove(name)?;
-        }
+    repair_end(&home, &log, names)?;
+    let leftovers = remove_unneeded(&home, &log, names);
+    if identity.needs_migration() {
+        identity::write(&*home.files, owner, home.salt)?;
     }
-    let writer = LogWriter::new(&home, log.segments, log.next_serial)?;
-    let found = if stored.is_some() { Found::Intact } else { Found::Empty };
-    Ok(Opened { found, damage: None, contents: Contents { home, standing: log.standing, stored }, writer })
+    let named = snapshot.as_ref().map(|snapshot| (log.standing.snapshot, snapshot.version.position.index));
+    let end = End { next_serial: log.next_serial, has_mark: log.has_mark, snapshot: named };
+    *home.catalog.segments() = log.segments;
+    let writer = LogWriter::new(&home, end, names)?;
+    let found = if snapshot.is_some() { Found::Intact } else { Found::Empty };
+    let contents = Contents { home, standing: log.standing, snapshot, leftovers };
+    Ok(Opened { found, damage: None, contents, writer })
 }
 
-/// The valid batches of a log.
-struct VerifiedLog {
-    /// The consecutive segments that end with the newest one. A power failure during the removal of obsolete segments
-    /// can leave some of those behind, with others missing in between.
-    segments: Vec<Segment>,
-    next_serial: u64,
-    /// The standing of the last batch.
-    standing: Standing,
-    /// The bytes of the last batch in the last segment, if that batch may never have been synced.
-    unconfirmed: Option<Range<u64>>,
+/// Cuts off what follows the last valid batch, and makes sure that this batch is on the disk.
+fn repair_end(home: &Home, log: &VerifiedLog, names: &[String]) -> io::Result<()> {
+    // The next batch may go into the previous segment, so a segment without a valid batch must not come back.
+    let torn = Segment::new(log.next_serial).name();
+    if names.contains(&torn) {
+        home.files.remove(&torn)?;
+        home.files.sync()?;
+    }
+    let Some(last) = log.segments.last() else { return Ok(()) };
+    let file = home.files.open(&last.name())?;
+    if let Some(range) = &log.unconfirmed {
+        // A sync alone is not enough: after a failed sync, Linux keeps the bytes in its cache as if they were written.
+        file.write(range.start, &file.read_range(range.start, range.end)?)?;
+    }
+    file.truncate(last.size)?;
+    file.sync()
 }
 
-impl VerifiedLog {
-    fn read(home: &Home, names: &[String]) -> io::Result<VerifiedLog> {
-        let synced = segments::read_mark(home)?;
-        let mut log =
-            VerifiedLog { segments: Vec::new(), next_serial: 1, standing: Standing::default(), unconfirmed: None };
-        let all = segments::among(names);
-        for (place, segment) in all.iter().enumerate() {
-            let rest = log.add_segment(home, *segment)?;
-            // A segment is synced before the next one begins, and a batch before the next one is written.
-            let is_last = place + 1 == all.len();
-            let was_synced = if is_last {
-                batch::has_header_after(&rest, home.salt, log.next_serial)
-            } else {
-                rest.iter().any(|byte| *byte != 0)
-            };
-            if was_synced {
-                return Err(damage(format!("batch {} in {} is invalid", log.next_serial, segment.name())));
-            }
+/// Removes unfinished and obsolete files, and returns those whose removal has failed.
+fn remove_unneeded(home: &Home, log: &VerifiedLog, names: &[String]) -> Vec<String> {
+    let mut kept = Vec::from_iter(log.segments.iter().map(Segment::name));
+    kept.extend([snapshot::name(log.standing.snapshot), Segment::new(log.next_serial).name()]);
+    let mut leftovers = Vec::new();
+    for name in names.iter().filter(|name| has_data(name) && !kept.contains(name)) {
+        let removed = home.files.remove(name);
+        if removed.is_err() {
+            leftovers.push(name.clone());
         }
-        if log.next_serial <= synced {
-            return Err(damage(format!("batch {} of the log is invalid or missing", log.next_serial)));
-        }
-        if log.next_serial - 1 == synced {
-            log.unconfirmed = None;
-        }
-        Ok(log)
     }
-
-    /// Reads the next segment, and returns its bytes after the last valid batch.
-    fn add_segment(&mut self, home: &Home, mut segment: Segment) -> io::Result<Vec<u8>> {
-        if segment.first != self.next_serial {
-            self.segments.clear();
-        }
-        let bytes = segment.read(home)?;
-        let batches = segment.batches(home, &bytes);
-        for batch in &batches {
-            segment.add(batch.bytes.len(), batch.lowest());
-        }
-        self.unconfirmed = None;
-        if let Some(last) = batches.last() {
-            self.standing = last.standing().ok_or_else(|| damage(format!("{} has no standing", segment.name())))?;
-            self.unconfirmed = Some(segment.size - last.bytes.len() as u64..segment.size);
-        }
-        self.next_serial = segment.first.saturating_add(batches.len() as u64).max(1);
-        self.segments.push(segment);
-        Ok(bytes[segment.size as usize..].to_vec())
-    }
-
-    /// Verifies the snapshot that the log names, and that the log reaches back to it.
-    fn find_state(&self, home: &Home) -> io::Result<Option<Stored>> {
-        let incomplete = || damage("a part of the log is missing".to_owned());
-        if self.standing.snapshot == 0 {
-            // Only a snapshot lets a replica remove the first segment.
-            if self.segments.first().is_some_and(|segment| segment.first != 1) {
-                return Err(incomplete());
-            }
-            return Ok(None);
-        }
-        let (snapshot, version) = snapshot::open(home, self.standing.snapshot)?;
-        let first = segments::first_needed(&self.segments, version.position.index).ok_or_else(incomplete)?;
-        Ok(Some(Stored { snapshot, version, segments: self.segments[first..].to_vec() }))
-    }
-
-    /// Cuts off what follows the last valid batch, and makes sure that this batch is on the disk.
-    fn repair_end(&self, home: &Home) -> io::Result<()> {
-        let Some(last) = self.segments.last() else { return Ok(()) };
-        let file = home.files.open(&last.name())?;
-        if let Some(range) = &self.unconfirmed {
-            // A sync alone is not enough: after a failed sync, Linux keeps the bytes in its cache as if they were
-            // written.
-            file.write(range.start, &file.read_range(range.start, range.end)?)?;
-        }
-        file.truncate(last.size)?;
-        file.sync()
-    }
+    leftovers
 }

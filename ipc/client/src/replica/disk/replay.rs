@@ -3,28 +3,22 @@
 
 use std::io;
 
-use super::batch::Chain;
-use super::segments::Segment;
-use super::Home;
+use super::reading::LogReader;
+use super::{snapshot, Home};
 use crate::replica::model::current::Current;
 use crate::replica::model::log::Log;
+use crate::replica::model::stored::Snapshot;
 use crate::replica::model::work::{Recovered, Root, Standing};
-use crate::replica::public::{SnapshotReader, StateMachine, Version};
+use crate::replica::public::StateMachine;
 use crate::{Error, Result};
 
-/// What a verified directory has.
+/// What a verified directory has. The catalog of its `home` has the segments.
 pub struct Contents {
     pub(super) home: Home,
     pub(super) standing: Standing,
-    pub(super) stored: Option<Stored>,
-}
-
-/// A state on disk.
-pub struct Stored {
-    pub snapshot: SnapshotReader,
-    pub version: Version,
-    /// The segments with the entries after the snapshot.
-    pub segments: Vec<Segment>,
+    /// `None` if the directory has no state.
+    pub(super) snapshot: Option<Snapshot>,
+    pub(super) leftovers: Vec<String>,
 }
 
 impl Contents {
@@ -33,12 +27,12 @@ impl Contents {
     }
 
     pub fn replay<S: StateMachine>(self, current: &mut Current<S>) -> Result<Recovered> {
-        let Contents { home, standing, stored } = self;
-        let mut recovered = Recovered { limits: home.limits, standing, state: None, logged: 0 };
-        let Some(stored) = stored else { return Ok(recovered) };
-        let index = stored.version.position.index;
-        let root = Root { file: recovered.standing.snapshot, index, size: stored.snapshot.size() };
-        let replayed = current.call(|current| replay_stored(&home, stored, current, &mut recovered.logged))?;
+        let Contents { home, standing, snapshot, leftovers } = self;
+        let last_file = leftovers.iter().filter_map(|name| snapshot::number_of(name)).fold(standing.snapshot, u64::max);
+        let mut recovered = Recovered { limits: home.limits, standing, state: None, logged: 0, last_file, leftovers };
+        let Some(snapshot) = snapshot else { return Ok(recovered) };
+        let root = Root::of(recovered.standing.snapshot, &snapshot);
+        let replayed = current.call(|current| replay_stored(&home, snapshot, current, &mut recovered.logged))?;
         let log = replayed.map_err(|error| Error::Storage(error.to_string()))?;
         recovered.state = Some((root, log));
         Ok(recovered)
@@ -47,34 +41,25 @@ impl Contents {
 
 fn replay_stored<S: StateMachine>(
     home: &Home,
-    mut stored: Stored,
+    mut snapshot: Snapshot,
     current: &mut Current<S>,
     logged: &mut u64,
 ) -> io::Result<Log> {
-    if let Err(error) = current.load_from(&mut stored.snapshot) {
+    if let Err(error) = current.load_from(&mut snapshot) {
         return Err(io::Error::other(format!("the state cannot load its snapshot: {error}")));
     }
-    current.on_restore(&stored.version);
+    current.on_restore(&snapshot.version);
 
-    let mismatch = || io::Error::other("the log does not continue its snapshot");
-    let index = stored.version.position.index;
-    let mut chain = Chain::new(stored.version);
-    for segment in &stored.segments {
-        let bytes = segment.read(home)?;
-        let batches = segment.batches(home, &bytes);
-        if batches.iter().map(|batch| batch.bytes.len() as u64).sum::<u64>() != segment.size {
-            return Err(io::Error::other(format!("{} has changed since it was verified", segment.name())));
-        }
-        // Only the first segment has batches that reach back to the snapshot, and the last of them replaces the others.
-        let first = batches.iter().rposition(|batch| batch.reaches_back_to(index)).unwrap_or(0);
-        for batch in &batches[first..] {
-            let log = chain.follow(batch).ok_or_else(mismatch)?;
-            while let Some(entry) = log.pop_until(batch.applied) {
-                current.apply(&entry, log.start());
-            }
-            current.version.clone_from(log.start());
-            *logged += batch.bytes.len() as u64;
+    let mut reader = LogReader::new(home, snapshot.version)?;
+    loop {
+        let has_read = reader.read_segment(u64::MAX, |entry, version| {
+            current.apply(entry, version);
+            current.version.clone_from(version);
+        })?;
+        if !has_read {
+            break;
         }
     }
-    chain.into_log().ok_or_else(mismatch)
+    *logged = reader.logged();
+    reader.into_log()
 }

@@ -4,7 +4,8 @@ use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
 use super::log::{Content, Entry};
-use crate::replica::public::{SnapshotReader, StateMachine, Update, Version};
+use super::stored::{Sequel, Snapshot};
+use crate::replica::public::{StateMachine, Update, Version};
 use crate::{Error, Result};
 
 const PANICKED: Error = Error::Stopped("its state has panicked");
@@ -74,14 +75,24 @@ impl<S> Current<S> {
 }
 
 impl<S: StateMachine> Current<S> {
-    /// Loads the state from a file. If the state accepts bytes that the disk has changed, it is no longer intact.
-    pub fn load_from(&mut self, snapshot: &mut SnapshotReader) -> io::Result<()> {
-        self.state.load_from(snapshot)?;
-        let confirmed = snapshot.confirm();
-        if let Err(error) = &confirmed {
+    /// Loads the state from a file, and applies the entries that the file has. If the state refuses the snapshot, it is
+    /// unchanged. After any later failure, it is no longer intact.
+    pub fn load_from(&mut self, snapshot: &mut Snapshot) -> io::Result<()> {
+        self.state.load_from(&mut snapshot.state)?;
+        let completed = self.complete_load(snapshot);
+        if let Err(error) = &completed {
             self.failure = Some(Error::Storage(error.to_string()));
         }
-        confirmed
+        completed
+    }
+
+    fn complete_load(&mut self, snapshot: &mut Snapshot) -> io::Result<()> {
+        snapshot.state.confirm()?;
+        let mut sequel = Sequel::new(&mut snapshot.sequel)?;
+        while let Some(entry) = sequel.next_entry()? {
+            self.apply(&entry, sequel.version());
+        }
+        snapshot.sequel.confirm()
     }
 
     /// Applies the entry that leads to `version`, and returns the outcome if a call has submitted that entry. The

@@ -1,7 +1,8 @@
 //! The encoding of a state transfer. The donor is the member that sends its state to members that lack it.
 //!
-//! An image consists of a snapshot of the donor's applied state, that state's version, the log entries from there to
-//! the start of the view, and the snapshot's length. The recipient collects later entries from the group itself.
+//! An image consists of a snapshot, its version, the log entries from there to the start of the view, and the snapshot's
+//! length. The recipient collects later entries from the group itself. A donor in memory takes the snapshot of its
+//! applied state, and one with a directory sends the snapshot file that it has (see `disk::export`).
 
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ pub fn parse(image: &[u8]) -> Option<(usize, Log)> {
 }
 
 /// Decodes the part of an image between the snapshot and its length.
-pub fn parse_log(mut rest: &[u8]) -> Option<Log> {
+fn parse_log(mut rest: &[u8]) -> Option<Log> {
     let mut log = Log::new(Version::take(&mut rest)?);
     while !rest.is_empty() {
         log.push(take_entry(&mut rest)?);

@@ -1,7 +1,9 @@
 //! The jobs that the protocol has for a replica's directory, until the replica's thread collects them.
 
 use std::collections::VecDeque;
+use std::time::Instant;
 
+use super::backoff::Backoff;
 use super::work::Job;
 
 pub struct Jobs {
@@ -12,11 +14,21 @@ pub struct Jobs {
     transfers: Vec<u64>,
     /// The bytes that are yet to be written to snapshot files.
     backlog: usize,
+    /// Why a removal has failed, and when to repeat it unless that is under way.
+    removal_failure: Option<(String, Option<Instant>)>,
+    backoff: Backoff,
 }
 
 impl Jobs {
     pub fn new(last_file: u64) -> Jobs {
-        Jobs { queue: VecDeque::new(), last_file, transfers: Vec::new(), backlog: 0 }
+        Jobs {
+            queue: VecDeque::new(),
+            last_file,
+            transfers: Vec::new(),
+            backlog: 0,
+            removal_failure: None,
+            backoff: Backoff::default(),
+        }
     }
 
     pub fn push(&mut self, job: Job) {
@@ -26,8 +38,28 @@ impl Jobs {
         self.queue.push_back(job);
     }
 
-    pub fn pop(&mut self) -> Option<Job> {
+    pub fn pop(&mut self, now: Instant) -> Option<Job> {
+        if let Some((_, retry_at)) = &mut self.removal_failure {
+            if retry_at.is_some_and(|at| at <= now) {
+                *retry_at = None;
+                return Some(Job::Remove(Vec::new()));
+            }
+        }
         self.queue.pop_front()
+    }
+
+    pub fn on_removed(&mut self, failure: Option<&String>, now: Instant) {
+        match failure {
+            Some(reason) => self.removal_failure = Some((reason.clone(), Some(self.backoff.next_attempt(now)))),
+            None => {
+                self.removal_failure = None;
+                self.backoff = Backoff::default();
+            }
+        }
+    }
+
+    pub fn removal_failure(&self) -> Option<&str> {
+        self.removal_failure.as_ref().map(|(reason, _)| reason.as_str())
     }
 
     pub fn on_extended(&mut self, len: usize) {

@@ -56,7 +56,8 @@ impl Entry {
         self.update().map_or(0, <[u8]>::len) + ENTRY_OVERHEAD
     }
 
-    fn advance(&self, version: &mut Version) {
+    /// Moves `version` past this entry.
+    pub fn advance(&self, version: &mut Version) {
         version.position = version.position.after(self.id);
         match &self.content {
             Content::Update { .. } => version.mark_written(),

@@ -10,5 +10,6 @@ pub mod jobs;
 pub mod log;
 pub mod nodes;
 pub mod report;
+pub mod stored;
 pub mod wire;
 pub mod work;

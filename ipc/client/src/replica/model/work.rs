@@ -3,9 +3,13 @@
 //! The protocol hands over a `Batch` for the log or a `Job` for any other file, and later receives a `Done` for each.
 //! `disk` has the formats of the files, and does the I/O.
 
+use std::sync::Arc;
+
+use super::image;
 use super::log::Log;
 use super::nodes::NodeSets;
-use crate::replica::public::{Epoch, Position, SnapshotReader, Version};
+use super::stored::Snapshot;
+use crate::replica::public::{Epoch, Position, Stamp, Version};
 
 /// What a replica must remember besides its entries. Every batch has all of it, so only the last one counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,10 +38,12 @@ pub struct Batch {
     pub applied: u64,
     pub runs: Vec<Run<Vec<u8>>>,
     pub standing: Standing,
-    /// The index of the standing's snapshot. This field and the next are not stored.
+    /// The index of the standing's snapshot. This field and the next ones are not stored.
     pub snapshot_index: Option<u64>,
     /// How many bytes of the log are to be kept for other replicas, even if the snapshot covers them.
     pub retained: u64,
+    /// The stamp of the applied state, if the batch drops updates of that state. The files are then set aside first.
+    pub overruled: Option<Stamp>,
 }
 
 impl Batch {
@@ -47,7 +53,7 @@ impl Batch {
     }
 }
 
-/// A request of the protocol. `file` is the number of a snapshot file, which its first job creates.
+/// A request of the protocol. `file` is the number of a snapshot file or of an export, which its first job creates.
 #[derive(Debug)]
 pub enum Job {
     Extend {
@@ -59,25 +65,50 @@ pub enum Job {
         file: u64,
         version: Version,
     },
-    /// Turns a received image into a synced snapshot file.
+    /// Turns a received image into a synced snapshot file, which keeps the entries up to the index `committed`.
     Unpack {
         file: u64,
+        committed: u64,
     },
-    /// Reads up to `len` further bytes of the file.
-    Read {
+    /// Reads the next chunk of an image.
+    Export {
         file: u64,
-        len: usize,
+        plan: Arc<ExportPlan>,
     },
     /// Reads the entries between two positions from the log, for a replica that has missed them.
     Recall {
         from: Position,
         until: Position,
     },
-    /// Removes a snapshot file, if it exists.
+    /// Ends an export, or removes a snapshot file if it exists.
     Discard {
         file: u64,
     },
-    RemoveSegments(Vec<String>),
+    /// Removes these files, and those whose removal has failed before.
+    Remove(Vec<String>),
+}
+
+/// What an exported image consists of.
+#[derive(Debug)]
+pub struct ExportPlan {
+    pub root: Root,
+    /// The log on disk follows the root up to this position.
+    pub until: Position,
+    /// The further entries, which are not applied yet. They come from memory, so that a new snapshot is enough to make
+    /// up for any damage to the files.
+    pub rest: Vec<u8>,
+}
+
+impl ExportPlan {
+    /// The image that reaches the position `base`. `log` starts at the applied state.
+    pub fn new(root: Root, log: &Log, base: Position) -> ExportPlan {
+        let applied = log.start().position;
+        let mut rest = Vec::new();
+        for entry in log.until(base.index) {
+            image::put_entry(&mut rest, entry);
+        }
+        ExportPlan { root, until: if applied.index < base.index { applied } else { base }, rest }
+    }
 }
 
 /// The result of a batch or a job.
@@ -94,30 +125,51 @@ pub enum Done {
         file: u64,
         size: u64,
     },
+    /// The log has the image's entries after those in the snapshot file.
     Unpacked {
         file: u64,
-        image: Option<(SnapshotReader, Log)>,
+        image: Box<(Snapshot, Log)>,
     },
-    Read {
+    /// `total` is the size of the image if these are its last bytes, and otherwise an estimate that exceeds them.
+    Exported {
         file: u64,
         bytes: Vec<u8>,
+        total: u64,
     },
-    /// `entries` is `None` if the log does not have them all.
+    /// `entries` is `None` if they are too many, or cannot be read from the log.
     Recalled {
         from: Position,
         until: Position,
         entries: Option<Vec<u8>>,
     },
-    Removed,
+    /// `failure` says why an unnecessary file is still there.
+    Removed {
+        failure: Option<String>,
+    },
+    /// A job for this file has failed, and so will all further ones. `len` is the size of a failed extension.
+    Failed {
+        file: u64,
+        len: usize,
+        reason: String,
+    },
 }
 
 /// The snapshot file from which the log continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Root {
     pub file: u64,
-    /// The index of its state.
-    pub index: u64,
+    /// The position of its state, after the entries that the file has.
+    pub position: Position,
+    /// The size of the application's bytes.
     pub size: u64,
+    /// The size of the version and the entries after them.
+    pub sequel: u64,
+}
+
+impl Root {
+    pub fn of(file: u64, snapshot: &Snapshot) -> Root {
+        Root { file, position: snapshot.version.position, size: snapshot.state.size(), sequel: snapshot.sequel.size() }
+    }
 }
 
 /// Sizes in bytes. The simulation uses small ones.
@@ -125,10 +177,12 @@ pub struct Root {
 pub struct Limits {
     /// A segment of the log ends when it has this size.
     pub segment: u64,
-    /// The log is compacted when it has outgrown both this size and the snapshot.
+    /// The log is compacted when it has outgrown both this size and half of the snapshot.
     pub log: u64,
     /// A replica that has missed more gets a snapshot, because missed entries are transferred in memory.
     pub catch_up: u64,
+    /// The size of the chunks of an export.
+    pub chunk: usize,
 }
 
 /// What the protocol continues from.
@@ -139,4 +193,8 @@ pub struct Recovered {
     pub state: Option<(Root, Log)>,
     /// The bytes of the log after the snapshot.
     pub logged: u64,
+    /// The highest number of a snapshot file in the directory.
+    pub last_file: u64,
+    /// Unnecessary files that the start could not remove.
+    pub leftovers: Vec<String>,
 }

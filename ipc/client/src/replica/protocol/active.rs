@@ -54,7 +54,13 @@ impl Active {
         let holding = if ledger.log().contains(base) {
             Holding::Base(entries)
         } else {
-            Holding::Nothing(Box::new(Reception::new(view.donor(), need_of(ledger, &view), entries, now)))
+            Holding::Nothing(Box::new(Reception::new(
+                view.donor(),
+                need_of(ledger, &view),
+                view.committed(),
+                entries,
+                now,
+            )))
         };
         let role = if view.donor() == me { Role::Donor } else { Role::Substitute };
         let must_promise = view.needs_promises();
@@ -68,7 +74,7 @@ impl Active {
         // A member sends its promise first, so any frame of the view proves that promise.
         self.tally.on_promise(sender);
         match frame {
-            Frame::Entry { id, update } => self.on_entry(Entry::new(id, author, update), ledger)?,
+            Frame::Entry { id, update } => self.on_entry(Entry::new(id, author, update), ledger),
             Frame::Ack(index) => self.on_ack(sender, index, ledger)?,
             Frame::Request => self.on_request(sender, self.view.donor(), Need::Snapshot, now),
             Frame::Ask { donor, need } => self.on_request(sender, donor, need, now),
@@ -87,20 +93,21 @@ impl Active {
     }
 
     /// Logs an entry. Until the replica has adopted the view's log, it keeps the entry aside.
-    fn on_entry(&mut self, entry: Entry, ledger: &mut Ledger) -> Result<()> {
-        let entries = match &mut self.holding {
-            Holding::Nothing(reception) => reception.entries_mut(),
-            Holding::Base(entries) => entries,
-            Holding::Log => {
-                ledger.push(entry);
-                return Ok(());
-            }
-        };
-        if entries.bytes() > BUFFERED_MAX {
-            return Err(Error::Stopped("too many updates wait for its snapshot"));
+    fn on_entry(&mut self, entry: Entry, ledger: &mut Ledger) {
+        match &mut self.holding {
+            Holding::Nothing(reception) => reception.entries_mut().push(entry),
+            Holding::Base(entries) => entries.push(entry),
+            Holding::Log => ledger.push(entry),
         }
-        entries.push(entry);
-        Ok(())
+    }
+
+    /// Whether the entries that it has kept aside exceed their limit.
+    pub fn is_overrun(&self) -> bool {
+        match &self.holding {
+            Holding::Nothing(reception) => reception.entries().bytes() > BUFFERED_MAX,
+            Holding::Base(entries) => entries.bytes() > BUFFERED_MAX,
+            Holding::Log => false,
+        }
     }
 
     /// Acknowledges all that the ledger allows, unless the previous acknowledgement is still in flight.
@@ -146,16 +153,17 @@ impl Active {
         match done {
             Done::Synced { .. } => self.count_own_log(ledger),
             Done::Extended { .. } => self.donation.on_growth(now),
-            Done::Read { file, bytes } => self.donation.on_read(file, bytes),
+            Done::Exported { file, bytes, total } => self.donation.on_exported(file, bytes, total),
             Done::Recalled { from, until, entries } if until == self.view.base().position => {
                 self.donation.on_recalled(from, entries);
             }
             Done::Unpacked { file, image } => {
-                if let (Holding::Nothing(reception), Some(jobs)) = (&mut self.holding, ledger.jobs()) {
-                    reception.on_unpacked(file, image, jobs, now);
+                if let Holding::Nothing(reception) = &mut self.holding {
+                    reception.on_unpacked(file, image);
                 }
             }
-            Done::Recalled { .. } | Done::Sealed { .. } | Done::Removed => {}
+            Done::Failed { file, reason, .. } => self.on_failed_file(file, reason, ledger, now),
+            Done::Recalled { .. } | Done::Sealed { .. } | Done::Removed { .. } => {}
         }
     }
 
@@ -292,12 +300,24 @@ impl Active {
 
 /// Transfers in both directions.
 impl Active {
-    pub fn donation(&self) -> &Donation {
-        &self.donation
+    fn on_failed_file(&mut self, file: u64, reason: String, ledger: &mut Ledger, now: Instant) {
+        let Some(jobs) = ledger.jobs() else { return };
+        if self.donation.exported_file() == Some(file) {
+            self.donation.on_failed_export(&reason, jobs);
+            // The files may be damaged, and a new snapshot replaces them.
+            ledger.demand_compaction();
+        } else if let Holding::Nothing(reception) = &mut self.holding {
+            reception.on_failed_file(file, reason, jobs, now);
+        }
     }
 
-    pub fn donation_mut(&mut self) -> &mut Donation {
-        &mut self.donation
+    /// Returns the file for a snapshot of the applied state, if a compaction is due. An export needs the present files.
+    pub fn begin_compaction(&self, ledger: &mut Ledger, now: Instant) -> Option<u64> {
+        if !self.has_base() || self.donation.exported_file().is_some() {
+            return None;
+        }
+        let members = self.view.participants();
+        ledger.begin_compaction(members.range(..self.me).count(), members.len(), now)
     }
 
     fn on_request(&mut self, sender: Member, donor: Member, need: Need, now: Instant) {
@@ -336,13 +356,9 @@ impl Active {
     pub fn donate(&mut self, state: &impl StateMachine, log: &Log) {
         let mut image = state.save();
         if let Ok(image) = &mut image {
-            image.extend(self.image_suffix(image.len() as u64, log));
+            image.extend(image::suffix(image.len() as u64, log, self.view.base().position.index));
         }
         self.donation.on_image(image);
-    }
-
-    pub fn image_suffix(&self, snapshot_size: u64, log: &Log) -> Vec<u8> {
-        image::suffix(snapshot_size, log, self.view.base().position.index)
     }
 
     /// Notes that this replica is waiting for its own disk, so that it cannot tell whether its donor makes progress.
@@ -366,14 +382,9 @@ impl Active {
     }
 
     pub fn send_donation(&mut self, ledger: &mut Ledger, offer: &mut Offer<'_>) -> Result<()> {
-        // Missed entries are read from the disk, so the base must be synced first.
-        if let Some(Need::Entries(from)) = self.donation.next_need() {
-            if ledger.acknowledgeable(&self.view).is_some() {
-                self.donation.recall(from, self.view.base().position, ledger.jobs());
-            }
-        }
-        if let Some(jobs) = ledger.jobs() {
-            self.donation.read_ahead(jobs);
+        // A directory serves a transfer from its files, so the base must be synced first.
+        if ledger.acknowledgeable(&self.view).is_some() {
+            self.read_donation(ledger);
         }
         while let Some(frame) = self.donation.next_frame() {
             let is_sent = offer(frame)?;
@@ -383,6 +394,27 @@ impl Active {
             self.donation.mark_sent();
         }
         Ok(())
+    }
+
+    /// Gives the directory the jobs for the next need.
+    fn read_donation(&mut self, ledger: &mut Ledger) {
+        let base = self.view.base().position;
+        if let Some(Need::Entries(from)) = self.donation.next_need() {
+            self.donation.recall(from, base, ledger.jobs());
+        }
+        if !ledger.has_directory() {
+            return;
+        }
+        if self.donation.next_need() == Some(Need::Snapshot) {
+            ledger.prepare_export();
+            self.donation.prepare();
+        }
+        let plan = if self.donation.is_preparing() { ledger.plan_export(base) } else { None };
+        let Some(jobs) = ledger.jobs() else { return };
+        if let Some(plan) = plan {
+            self.donation.export(plan, jobs);
+        }
+        self.donation.read_ahead(jobs);
     }
 }
 

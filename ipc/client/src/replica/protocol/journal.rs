@@ -10,7 +10,7 @@ use crate::replica::model::image;
 use crate::replica::model::log::{Entry, Log};
 use crate::replica::model::nodes::NodeSets;
 use crate::replica::model::work::{Batch, Run, Standing};
-use crate::replica::public::{Epoch, Position};
+use crate::replica::public::{Epoch, Position, Stamp};
 
 /// How long an idle replica waits before it writes a batch just to record what it has applied. Without that record, a
 /// start applies the last updates only when the group has committed them again.
@@ -37,6 +37,7 @@ pub struct Journal {
     /// The entries and the standing of the next batch.
     runs: Vec<Run<Vec<u8>>>,
     standing: Standing,
+    overruled: Option<Stamp>,
     /// The end of the log, with those entries.
     end: Position,
     /// Whether the log is that of the current view.
@@ -72,6 +73,7 @@ impl Journal {
         let applied = if standing.snapshot == 0 { 0 } else { applied };
         Journal {
             runs: Vec::new(),
+            overruled: None,
             end: Position::default(),
             is_following: false,
             has_new_view: false,
@@ -116,8 +118,9 @@ impl Journal {
             applied,
             runs: std::mem::take(&mut self.runs),
             standing: self.standing.clone(),
-            snapshot_index: root.map(|root| root.index),
+            snapshot_index: root.map(|root| root.position.index),
             retained: compaction.retained(),
+            overruled: self.overruled.take(),
         })
     }
 
@@ -178,6 +181,11 @@ impl Journal {
         for entry in log.until(u64::MAX) {
             self.append(entry);
         }
+    }
+
+    /// Has the next batch set the files aside first, which hold the state with this stamp.
+    pub fn set_aside(&mut self, stamp: Stamp) {
+        self.overruled.get_or_insert(stamp);
     }
 
     /// Sets the snapshot file from which the log continues.

@@ -14,8 +14,8 @@ use crate::replica::model::jobs::Jobs;
 use crate::replica::model::log::{Entry, Log};
 use crate::replica::model::nodes::NodeSets;
 use crate::replica::model::report::Rank;
-use crate::replica::model::work::{Batch, Done, Job, Recovered, Root};
-use crate::replica::public::{Epoch, Version};
+use crate::replica::model::work::{Batch, Done, ExportPlan, Job, Recovered, Root};
+use crate::replica::public::{Epoch, Position, Version};
 
 pub struct Ledger {
     /// The log starts at the applied state, and includes `rank.position`.
@@ -23,6 +23,8 @@ pub struct Ledger {
     rank: Rank,
     /// The sets of the log at that position.
     sets: NodeSets,
+    /// Whether the current view lacks updates that this replica has applied.
+    is_overruled: bool,
     directory: Option<Directory>,
 }
 
@@ -39,7 +41,7 @@ impl Ledger {
     /// it, so it ranks like an initial state.
     pub fn new(version: Version) -> Ledger {
         let rank = Rank { epoch: Epoch::default(), position: version.position };
-        Ledger { log: Log::new(version), rank, sets: NodeSets::default(), directory: None }
+        Ledger { log: Log::new(version), rank, sets: NodeSets::default(), is_overruled: false, directory: None }
     }
 
     /// Appends an entry of the view whose log it has adopted. With a directory, the entry also joins the next batch.
@@ -60,13 +62,18 @@ impl Ledger {
     }
 
     /// Records the result of a batch or a job.
-    pub fn on_done(&mut self, done: &Done) {
+    pub fn on_done(&mut self, done: &Done, now: Instant) {
         let Some(directory) = &mut self.directory else { return };
         match done {
             Done::Synced { obsolete } => directory.on_synced(obsolete),
             Done::Extended { len } => directory.jobs.on_extended(*len),
             Done::Sealed { file, size } => directory.on_sealed(*file, *size),
-            Done::Unpacked { .. } | Done::Read { .. } | Done::Recalled { .. } | Done::Removed => {}
+            Done::Removed { failure } => directory.jobs.on_removed(failure.as_ref(), now),
+            Done::Failed { file, len, reason } => {
+                directory.jobs.on_extended(*len);
+                directory.fail_compaction(*file, reason, now);
+            }
+            Done::Unpacked { .. } | Done::Exported { .. } | Done::Recalled { .. } => {}
         }
     }
 
@@ -124,6 +131,11 @@ impl Ledger {
         }
     }
 
+    /// Says whether the view that begins lacks updates that this replica has applied.
+    pub fn set_overruled(&mut self, is_overruled: bool) {
+        self.is_overruled = is_overruled;
+    }
+
     /// Continues its own log, from the base of the view, with the view's `entries`.
     pub fn continue_from_base(&mut self, view: &View, tally: &Tally, entries: &mut Log) {
         let empty = Log::new(self.log.start().clone());
@@ -137,14 +149,20 @@ impl Ledger {
     /// come from a snapshot file, `received` is that file. No batch is taken during this call, so the next one names
     /// the snapshot, has the entries and raises the epoch together.
     pub fn replace_log(&mut self, view: &View, tally: &Tally, log: Log, received: Option<Root>) {
-        self.log = log;
+        let replaced = std::mem::replace(&mut self.log, log);
         if let Some(Directory { journal, compaction, jobs }) = &mut self.directory {
+            if self.is_overruled && journal.has_log() {
+                journal.set_aside(replaced.start().stamp());
+            }
             if let Some(root) = received {
                 jobs.keep(root.file);
                 compaction.replace(root);
             }
             let root = compaction.root().expect("a replica writes a snapshot before it adopts a log");
-            assert!(root.index <= self.log.start().position.index, "the new log continues its snapshot without a gap");
+            assert!(
+                root.position.index <= self.log.start().position.index,
+                "the new log continues its snapshot without a gap"
+            );
             journal.set_snapshot(root.file);
             journal.adopt(&self.log);
         }
@@ -153,7 +171,7 @@ impl Ledger {
 
     /// Continues from the contents of a directory. One that was empty or damaged has no state (see `disk::opening`).
     pub fn recover(&mut self, recovered: Recovered, now: Instant) {
-        let Recovered { limits, standing, state, logged } = recovered;
+        let Recovered { limits, standing, state, logged, last_file, leftovers } = recovered;
         let mut root = None;
         if let Some((stored_root, mut log)) = state {
             // A saved copy has only committed entries. A longer one could outrank the replicas that have kept running.
@@ -165,9 +183,13 @@ impl Ledger {
             self.sets = standing.sets.clone();
             self.log = log;
         }
+        let mut jobs = Jobs::new(last_file);
+        if !leftovers.is_empty() {
+            jobs.push(Job::Remove(leftovers));
+        }
         self.directory = Some(Directory {
             compaction: Compaction::new(limits, root, logged),
-            jobs: Jobs::new(standing.snapshot),
+            jobs,
             journal: Journal::new(standing, self.log.start().position.index, now),
         });
     }
@@ -188,20 +210,47 @@ impl Ledger {
             return None;
         }
         let file = jobs.new_file();
-        compaction.begin(file, self.log.start().position.index);
+        compaction.begin(file, self.log.start().position);
         Some(file)
+    }
+
+    /// Appends bytes to that file. Returns false if the compaction has failed meanwhile.
+    pub fn extend_compaction(&mut self, file: u64, bytes: Vec<u8>) -> bool {
+        let Some(Directory { compaction, jobs, .. }) = &mut self.directory else { return false };
+        let is_writing = compaction.is_writing(file);
+        if is_writing {
+            jobs.push(Job::Extend { file, bytes });
+        }
+        is_writing
     }
 
     /// Takes the result with which the state has written that file.
     pub fn end_compaction(&mut self, file: u64, result: io::Result<()>, now: Instant) {
-        let Some(Directory { compaction, jobs, .. }) = &mut self.directory else { return };
-        match result {
-            Ok(()) => jobs.push(Job::Seal { file, version: self.log.start().clone() }),
-            Err(error) => {
-                jobs.discard(file);
-                compaction.on_failure(error.to_string(), now);
-            }
+        let Some(directory) = &mut self.directory else { return };
+        if let Err(error) = result {
+            directory.fail_compaction(file, &error.to_string(), now);
+        } else if directory.compaction.is_writing(file) {
+            directory.jobs.push(Job::Seal { file, version: self.log.start().clone() });
         }
+    }
+
+    pub fn demand_compaction(&mut self) {
+        if let Some(directory) = &mut self.directory {
+            directory.compaction.demand();
+        }
+    }
+
+    /// Makes a compaction due if that shortens an export considerably.
+    pub fn prepare_export(&mut self) {
+        if let Some(directory) = &mut self.directory {
+            directory.compaction.prepare_export();
+        }
+    }
+
+    /// The image for a member that lacks the `base`, unless a compaction comes first.
+    pub fn plan_export(&self, base: Position) -> Option<ExportPlan> {
+        let root = self.directory.as_ref()?.compaction.root_to_export()?;
+        Some(ExportPlan::new(root, &self.log, base))
     }
 
     pub fn log(&self) -> &Log {
@@ -240,14 +289,13 @@ impl Ledger {
         self.directory.as_ref().is_some_and(|directory| directory.journal.is_writing())
     }
 
-    /// Whether the snapshot of a compaction is being written or synced.
-    pub fn is_compacting(&self) -> bool {
-        self.directory.as_ref().is_some_and(|directory| directory.compaction.is_running())
-    }
-
-    /// Why the last compaction has failed.
-    pub fn compaction_failure(&self) -> Option<&str> {
-        self.directory.as_ref()?.compaction.failure()
+    /// The step in its directory that has failed and will be repeated, and why it has failed.
+    pub fn housekeeping_failure(&self) -> Option<String> {
+        let Directory { compaction, jobs, .. } = self.directory.as_ref()?;
+        if let Some(reason) = compaction.failure() {
+            return Some(format!("its snapshot has failed: {reason}"));
+        }
+        jobs.removal_failure().map(str::to_owned)
     }
 
     /// The bytes of entries that wait for the disk.
@@ -269,7 +317,15 @@ impl Directory {
             self.jobs.push(Job::Discard { file });
         }
         if !obsolete.is_empty() {
-            self.jobs.push(Job::RemoveSegments(obsolete.to_vec()));
+            self.jobs.push(Job::Remove(obsolete.to_vec()));
+        }
+    }
+
+    /// Gives up the compaction in progress, if this is its file.
+    fn fail_compaction(&mut self, file: u64, reason: &str, now: Instant) {
+        if self.compaction.is_writing(file) {
+            self.jobs.discard(file);
+            self.compaction.on_failure(reason.to_owned(), now);
         }
     }
 

@@ -26,7 +26,6 @@
 //! | `Ledger` | how the log ranks, what is written to the directory, and what counts as held |
 //! | `ViewChange` | when a view ends, and which one comes next |
 //! | `Reporter` | what the replica reports about itself |
-//! | `Saving` | where a snapshot goes while the state writes it |
 //! | `Lease` | when a hung candidate of an election departs |
 
 mod active;
@@ -42,7 +41,6 @@ mod ledger;
 mod older;
 mod queue;
 mod reporter;
-mod saving;
 mod tally;
 mod view;
 
@@ -61,7 +59,6 @@ use self::ledger::Ledger;
 pub use self::queue::Call;
 use self::queue::Queue;
 use self::reporter::Reporter;
-use self::saving::Saving;
 #[cfg(test)]
 pub use self::tally::Tally;
 pub use self::view::View;
@@ -85,6 +82,8 @@ const IN_FLIGHT_MAX: usize = 128 << 20;
 /// How long a recipient waits for a silent donor that no other member replaces. It then starts a view, which leaves a
 /// stopped donor out. The time doubles with each attempt, because the donor may just be slow to take its snapshot.
 const DONOR_TIMEOUT: Duration = Duration::from_secs(60);
+
+const OVERRUN: &str = "too many updates wait for its snapshot";
 
 /// Sends a frame, and returns whether the daemon has accepted it.
 type Offer<'a> = dyn FnMut(Frame<'_>) -> Result<bool> + 'a;
@@ -120,11 +119,13 @@ pub struct Protocol<T> {
     ledger: Ledger,
     change: ViewChange,
     reporter: Reporter,
-    /// The snapshot that the state is writing to the directory.
-    saving: Option<Saving>,
+    /// The file to which the state is writing a snapshot.
+    saving: Option<u64>,
     lease: Option<Lease>,
     /// How long this replica waits for a silent donor.
     donor_timeout: Duration,
+    /// Whether it has left a view in `on_overrun`, and has not held a view's log since.
+    was_overrun: bool,
     /// Bytes of its own updates that are sent and not delivered yet.
     in_flight: usize,
     on_loss: LossHandler,
@@ -253,6 +254,21 @@ impl<T> Protocol<T> {
         if is_ack && active.held_by_all().is_some() {
             self.change.reset_timeout();
         }
+        if active.is_overrun() {
+            return self.on_overrun();
+        }
+        Ok(())
+    }
+
+    /// Drops the entries that wait for a snapshot, because they are too many. A replica with a directory still has its
+    /// previous state there, so it tries again in a new view.
+    fn on_overrun(&mut self) -> Result<()> {
+        if !self.ledger.has_directory() {
+            return Err(Error::Stopped(OVERRUN));
+        }
+        self.was_overrun = true;
+        self.end_view();
+        self.change.request_restart();
         Ok(())
     }
 
@@ -263,7 +279,7 @@ impl<T> Protocol<T> {
 
     /// Handles the result of a batch or a job.
     pub fn on_done(&mut self, done: Done, now: Instant) {
-        self.ledger.on_done(&done);
+        self.ledger.on_done(&done, now);
         if let Some(active) = self.phase.active_mut() {
             active.on_done(done, &mut self.ledger, now);
             active.try_adopt(&mut self.ledger, &mut self.queue, now);
@@ -289,6 +305,7 @@ impl<T> Protocol<T> {
             if !active.holds_log() {
                 return;
             }
+            self.was_overrun = false;
             active.apply_committed(&mut self.ledger, &mut self.queue, current, finish);
             if !self.ledger.has_directory() && active.must_donate_snapshot() {
                 active.donate(&current.state, self.ledger.log());
@@ -319,6 +336,7 @@ impl<T> Protocol<T> {
             saving: None,
             lease: options.lease.map(Lease::new),
             donor_timeout: DONOR_TIMEOUT,
+            was_overrun: false,
             in_flight: 0,
             on_loss: options.on_loss,
             loss: None,
@@ -390,8 +408,11 @@ impl<T> Protocol<T> {
     /// Reports the losses first, because the application may refuse them, and the replica must then be unchanged.
     fn enter(&mut self, view: Box<View>, now: Instant) -> Result<()> {
         let mut losses = Vec::from_iter(view.shared_loss());
+        let mut is_overruled = false;
         if !self.ledger.log().contains(view.base().position) {
-            losses.extend(view.loss_of(self.version()));
+            let own_loss = view.loss_of(self.version());
+            is_overruled = own_loss.is_some();
+            losses.extend(own_loss);
         }
         if !losses.is_empty() && self.saving.is_some() {
             self.phase = Phase::Deferred(view);
@@ -403,6 +424,7 @@ impl<T> Protocol<T> {
         if let Some(lease) = &mut self.lease {
             lease.on_view();
         }
+        self.ledger.set_overruled(is_overruled);
         self.reporter.on_view(&view);
         self.reporter.promise(&mut self.ledger);
 
@@ -444,28 +466,28 @@ impl<T> Protocol<T> {
 /// Snapshot files.
 impl<T> Protocol<T> {
     /// The next job for the directory. Its result goes to `on_done`.
-    pub fn take_job(&mut self) -> Option<Job> {
-        self.ledger.jobs()?.pop()
+    pub fn take_job(&mut self, now: Instant) -> Option<Job> {
+        self.ledger.jobs()?.pop(now)
     }
 
     /// Returns true if the state is to write a snapshot to the directory now. Its bytes go to `extend_snapshot`, and
     /// its result to `end_snapshot`. In between, the protocol can do everything except `advance`.
     pub fn begin_snapshot(&mut self, now: Instant) -> bool {
-        if let Some(active) = self.phase.active_mut() {
-            self.saving = Saving::begin(self.me, active, &mut self.ledger, now);
+        if let Some(active) = self.phase.active() {
+            self.saving = active.begin_compaction(&mut self.ledger, now);
         }
         self.saving.is_some()
     }
 
     /// Returns false if the snapshot is no longer needed.
     pub fn extend_snapshot(&mut self, bytes: Vec<u8>) -> bool {
-        let Some(saving) = &mut self.saving else { return false };
-        saving.extend(bytes, self.phase.active(), &mut self.ledger)
+        let Some(file) = self.saving else { return false };
+        self.ledger.extend_compaction(file, bytes)
     }
 
     pub fn end_snapshot(&mut self, result: io::Result<()>, now: Instant) -> Result<()> {
-        if let Some(saving) = self.saving.take() {
-            saving.end(result, self.phase.active_mut(), &mut self.ledger, now);
+        if let Some(file) = self.saving.take() {
+            self.ledger.end_compaction(file, result, now);
         }
         match std::mem::replace(&mut self.phase, Phase::Changing) {
             Phase::Deferred(view) => return self.enter(view, now),
@@ -479,10 +501,15 @@ impl<T> Protocol<T> {
         self.ledger.snapshot_backlog()
     }
 
-    /// Why the state has failed to write the snapshot that its directory needs.
-    pub fn snapshot_failure(&self) -> Option<Error> {
-        let reason = self.ledger.compaction_failure()?;
-        Some(Error::Storage(format!("its snapshot has failed: {reason}")))
+    /// The failure of a step in its directory that it repeats.
+    pub fn housekeeping_failure(&self) -> Option<Error> {
+        if let Some(reason) = self.ledger.housekeeping_failure() {
+            return Some(Error::Storage(reason));
+        }
+        if self.was_overrun {
+            return Some(Error::Transfer(OVERRUN.to_owned()));
+        }
+        None
     }
 }
 

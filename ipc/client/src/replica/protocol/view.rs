@@ -102,6 +102,11 @@ impl View {
         self.donor
     }
 
+    /// An index up to which its base is known to be committed.
+    pub fn committed(&self) -> u64 {
+        0
+    }
+
     pub fn base(&self) -> Rank {
         self.base
     }

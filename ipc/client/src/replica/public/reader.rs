@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{self, Read};
+use std::ops::Range;
 use std::sync::Arc;
 
 use crc32fast::Hasher;
@@ -31,6 +32,8 @@ pub trait Source: Send + Sync {
 /// a [`BufReader`](std::io::BufReader) for small ones.
 pub struct SnapshotReader {
     file: Arc<dyn Source>,
+    /// Where its bytes begin in the file.
+    start: u64,
     size: u64,
     /// The CRC-32 that those bytes had when the file was verified or written.
     checksum: u32,
@@ -40,8 +43,10 @@ pub struct SnapshotReader {
 }
 
 impl SnapshotReader {
-    pub(crate) fn new(file: Arc<dyn Source>, size: u64, checksum: Hasher) -> SnapshotReader {
-        SnapshotReader { file, size, checksum: checksum.finalize(), offset: 0, read: Hasher::new() }
+    pub(crate) fn new(file: Arc<dyn Source>, range: Range<u64>, checksum: &Hasher) -> SnapshotReader {
+        let checksum = checksum.clone().finalize();
+        let size = range.end - range.start;
+        SnapshotReader { file, start: range.start, size, checksum, offset: 0, read: Hasher::new() }
     }
 
     /// The length of the whole snapshot in bytes.
@@ -56,10 +61,17 @@ impl SnapshotReader {
     }
 
     pub(crate) fn read_rest(&mut self) -> io::Result<Vec<u8>> {
-        let bytes = self.file.read_range(self.offset, self.size)?;
+        let bytes = self.file.read_range(self.start + self.offset, self.start + self.size)?;
         self.offset = self.size;
         self.read.update(&bytes);
         Ok(bytes)
+    }
+
+    /// The next bytes, of which there are at most `len`. They are empty at the end.
+    pub(crate) fn read_block(&mut self, len: usize) -> io::Result<Vec<u8>> {
+        let mut block = vec![0; (self.size - self.offset).min(len as u64) as usize];
+        self.read_exact(&mut block)?;
+        Ok(block)
     }
 
     /// Checks, after the state has loaded the snapshot, that the disk had not changed it since its verification. Bytes
@@ -73,7 +85,7 @@ impl SnapshotReader {
             }
         }
         if self.read.clone().finalize() != self.checksum {
-            let text = "a snapshot has changed on the disk while the state was loading it";
+            let text = "a snapshot has changed on the disk since it was verified";
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
         Ok(())
@@ -83,7 +95,7 @@ impl SnapshotReader {
 impl Read for SnapshotReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let len = (self.size - self.offset).min(buffer.len() as u64);
-        self.file.read(self.offset, &mut buffer[..len as usize])?;
+        self.file.read(self.start + self.offset, &mut buffer[..len as usize])?;
         self.offset += len;
         self.read.update(&buffer[..len as usize]);
         Ok(len as usize)

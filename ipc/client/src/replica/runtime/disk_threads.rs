@@ -5,8 +5,10 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{mpsc, Arc};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
@@ -14,6 +16,9 @@ use crate::replica::disk::{Home, JobRunner, LogWriter};
 use crate::replica::model::work::{Batch, Done, Job};
 use crate::replica::public::Spawn;
 use crate::{Error, Result};
+
+/// How often the log's thread checks that the directory is still there.
+const VERIFY_PERIOD: Duration = Duration::from_secs(1);
 
 pub struct DiskThreads {
     batches: mpsc::Sender<Batch>,
@@ -25,7 +30,7 @@ pub struct DiskThreads {
 }
 
 impl DiskThreads {
-    pub fn start(home: Home, mut writer: LogWriter, spawn: Spawn) -> Result<DiskThreads> {
+    pub fn start(home: Home, writer: LogWriter, spawn: Spawn) -> Result<DiskThreads> {
         let refused = |error: io::Error| Error::Refused(format!("cannot start a thread: {error}"));
         let wakeup = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
         let wakeup = Arc::new(wakeup.map_err(|error| Error::Refused(format!("cannot create an eventfd: {error}")))?);
@@ -36,25 +41,10 @@ impl DiskThreads {
 
         let reporter = Reporter { sender, wakeup: Arc::clone(&wakeup) };
         let log_reporter = reporter.clone();
-        let append = move || {
-            let perform = |batch: Batch| Ok(Done::Synced { obsolete: writer.append(&batch)? });
-            if log_reporter.serve(batch_queue, perform).is_ok() {
-                // The mark only helps to recognize damage, and nobody is left to be told of a failure.
-                let _ = writer.sync_mark();
-            }
-        };
+        let append = move || log_reporter.run(|| append_batches(writer, &batch_queue, &log_reporter));
         threads.handles.push(spawn("replica-log", Box::new(append)).map_err(refused)?);
         let is_stopped = Arc::clone(&threads.is_stopped);
-        let work = move || {
-            let mut runner = JobRunner::new(home);
-            let _ = reporter.serve(job_queue, |job| {
-                // The next start removes the files that the remaining jobs would have finished or removed.
-                if is_stopped.load(Ordering::Relaxed) {
-                    return Err(io::ErrorKind::Interrupted.into());
-                }
-                runner.perform(job)
-            });
-        };
+        let work = move || reporter.run(|| perform_jobs(JobRunner::new(home), &job_queue, &is_stopped, &reporter));
         threads.handles.push(spawn("replica-files", Box::new(work)).map_err(refused)?);
         Ok(DiskThreads { batches, jobs, results, wakeup, _threads: threads })
     }
@@ -98,31 +88,55 @@ struct Reporter {
     wakeup: Arc<EventFd>,
 }
 
-/// A request has failed, and the failure has been reported.
-struct Failed;
-
 impl Reporter {
-    /// Performs requests until their channel closes or one fails. Nothing may be written after a failure, because the
-    /// contents of the file are then unknown.
-    fn serve<R>(
-        &self,
-        queue: mpsc::Receiver<R>,
-        mut perform: impl FnMut(R) -> io::Result<Done>,
-    ) -> std::result::Result<(), Failed> {
-        for request in queue {
-            // The panic hook has printed the message of a panic.
-            let result = catch_unwind(AssertUnwindSafe(|| perform(request)));
-            let result = result.unwrap_or_else(|_| Err(io::Error::other("a thread for its disk has panicked")));
-            let has_failed = result.is_err();
-            // The receiver is gone if the replica has stopped. If the wake-up fails, the replica wakes within a tick.
-            let _ = self.sender.send(result);
-            let _ = self.wakeup.write(1);
-            if has_failed {
-                return Err(Failed);
-            }
+    /// Runs the work of a thread, and reports the failure that ends it.
+    fn run(&self, work: impl FnOnce() -> io::Result<()>) {
+        // The panic hook has printed the message of a panic.
+        let result = catch_unwind(AssertUnwindSafe(work));
+        let result = result.unwrap_or_else(|_| Err(io::Error::other("a thread for its disk has panicked")));
+        if let Err(error) = result {
+            self.send(Err(error));
         }
-        Ok(())
     }
+
+    fn send(&self, result: io::Result<Done>) {
+        // The receiver is gone if the replica has stopped. If the wake-up fails, the replica wakes within a tick.
+        let _ = self.sender.send(result);
+        let _ = self.wakeup.write(1);
+    }
+}
+
+/// Appends batches until their channel closes or one fails. Nothing may be written after a failure, because the contents
+/// of the file are then unknown.
+fn append_batches(mut writer: LogWriter, queue: &mpsc::Receiver<Batch>, reporter: &Reporter) -> io::Result<()> {
+    let mut verified_at = Instant::now();
+    loop {
+        if verified_at.elapsed() >= VERIFY_PERIOD {
+            writer.verify()?;
+            verified_at = Instant::now();
+        }
+        match queue.recv_timeout(VERIFY_PERIOD) {
+            Ok(batch) => reporter.send(Ok(Done::Synced { obsolete: writer.append(&batch)? })),
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => return writer.sync_mark_file(),
+        }
+    }
+}
+
+fn perform_jobs(
+    mut runner: JobRunner,
+    queue: &mpsc::Receiver<Job>,
+    is_stopped: &AtomicBool,
+    reporter: &Reporter,
+) -> io::Result<()> {
+    for job in queue {
+        // The next start removes the files that the remaining jobs would have finished or removed.
+        if is_stopped.load(Ordering::Relaxed) {
+            break;
+        }
+        reporter.send(Ok(runner.perform(job)));
+    }
+    Ok(())
 }
 
 /// Waits for threads when it is dropped.

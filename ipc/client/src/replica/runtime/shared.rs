@@ -138,7 +138,7 @@ impl<O> Inbox<O> {
     fn update_status<T>(&mut self, protocol: &mut Protocol<T>, progress: &Progress<'_>, now: Instant) -> bool {
         let Progress { state_changes, refresh_error, .. } = *progress;
         let transfer_error = self.readiness.as_ref().err().filter(|error| matches!(error, Error::Transfer(_)));
-        let retrying = transfer_error.or(refresh_error).cloned().or_else(|| protocol.snapshot_failure());
+        let retrying = transfer_error.or(refresh_error).cloned().or_else(|| protocol.housekeeping_failure());
         let is_stalled = self.readiness.is_err() || now.duration_since(self.progressed) >= STALLED_AFTER;
         let waiting = if is_stalled { Some(protocol.obstacle()) } else { None };
         let loss = protocol.take_loss();

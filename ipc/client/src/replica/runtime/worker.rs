@@ -97,7 +97,7 @@ impl<S: StateMachine> Worker<S> {
             // The log's thread passes it to `LogWriter::append`, and `receive` gets the result.
             disk.append(batch);
         }
-        while let Some(job) = self.protocol.take_job() {
+        while let Some(job) = self.protocol.take_job(now) {
             disk.perform(job);
         }
         Ok(())

@@ -77,7 +77,7 @@ fn no_power_failure_and_no_disk_fault_of_a_minority_loses_or_repeats_an_update()
     }
     println!("{updates} acknowledged updates, {incidents:?}");
     // Each kind of incident must have occurred at least once in ten seeds.
-    assert!(incidents.len() == 6 && incidents.values().all(|count| 10 * count >= seeds() as usize), "{incidents:?}");
+    assert!(incidents.len() == 7 && incidents.values().all(|count| 10 * count >= seeds() as usize), "{incidents:?}");
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! A simulated disk with a page cache. It loses and tears what was not synced, damages what was, and can fail.
 
-use std::collections::BTreeMap;
-use std::io;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::path::Path;
 use std::sync::Arc;
 
 use evensong_lab::dice::Dice;
@@ -13,6 +14,17 @@ use crate::replica::public::Source;
 
 /// A torn write is kept or lost in parts of this size. Real sectors are larger, but so are real batches.
 const SECTOR: usize = 64;
+
+/// The errors that can strike any single operation.
+pub const ERRORS: [ErrorKind; 7] = [
+    ErrorKind::Other,
+    ErrorKind::StorageFull,
+    ErrorKind::NotFound,
+    ErrorKind::PermissionDenied,
+    ErrorKind::Interrupted,
+    ErrorKind::UnexpectedEof,
+    ErrorKind::OutOfMemory,
+];
 
 /// Syncs that the disk silently omits, to show that the checks notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +47,10 @@ struct Platter {
     links: Vec<Link>,
     /// How many further changes succeed. All later ones fail, as on a full or broken disk.
     fails_after: Option<usize>,
+    /// How many further operations of any kind succeed, and the error of the next one.
+    glitch: Option<(usize, ErrorKind)>,
+    /// How many bytes all files may have.
+    capacity: Option<usize>,
     omitted: Option<Omitted>,
 }
 
@@ -97,9 +113,24 @@ impl Inode {
 }
 
 impl Platter {
+    fn operate(&mut self) -> io::Result<()> {
+        match &mut self.glitch {
+            Some((0, kind)) => {
+                let error = io::Error::from(*kind);
+                self.glitch = None;
+                return Err(error);
+            }
+            Some((left, _)) => *left -= 1,
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Decides on an operation that changes something.
     fn permit(&mut self) -> io::Result<()> {
+        self.operate()?;
         match &mut self.fails_after {
-            Some(0) => return Err(io::ErrorKind::StorageFull.into()),
+            Some(0) => return Err(ErrorKind::StorageFull.into()),
             Some(left) => *left -= 1,
             None => {}
         }
@@ -113,7 +144,12 @@ impl Platter {
     }
 
     fn inode(&self, name: &str) -> io::Result<usize> {
-        self.names.get(name).copied().ok_or(io::ErrorKind::NotFound.into())
+        self.names.get(name).copied().ok_or(ErrorKind::NotFound.into())
+    }
+
+    fn used(&self) -> usize {
+        let inodes = BTreeSet::from_iter(self.names.values());
+        inodes.into_iter().map(|inode| self.inodes[*inode].cached.len()).sum()
     }
 
     fn sync_names(&mut self) {
@@ -133,12 +169,55 @@ impl Disk {
     pub fn new(seed: u64, omitted: Option<Omitted>) -> Disk {
         let (names, synced_names) = Default::default();
         let (inodes, links) = Default::default();
-        let platter = Platter { dice: Dice(seed), inodes, names, synced_names, links, fails_after: None, omitted };
+        let (fails_after, glitch, capacity) = Default::default();
+        let platter =
+            Platter { dice: Dice(seed), inodes, names, synced_names, links, fails_after, glitch, capacity, omitted };
         Disk(Arc::new(Mutex::new(platter)))
     }
 
     pub fn fail_after(&self, changes: Option<usize>) {
         self.0.lock().fails_after = changes;
+    }
+
+    pub fn set_glitch(&self, glitch: Option<(usize, ErrorKind)>) {
+        self.0.lock().glitch = glitch;
+    }
+
+    pub fn awaits_glitch(&self) -> bool {
+        self.0.lock().glitch.is_some()
+    }
+
+    pub fn set_capacity(&self, capacity: Option<usize>) {
+        self.0.lock().capacity = capacity;
+    }
+
+    pub fn used(&self) -> usize {
+        self.0.lock().used()
+    }
+
+    /// A new disk with the files in a subdirectory, whose name must end in a slash, or with all files.
+    pub fn copy(&self, subdirectory: &str) -> Disk {
+        let platter = self.0.lock();
+        let copy = Disk::new(1, platter.omitted);
+        for (name, inode) in &platter.names {
+            let Some(name) = name.strip_prefix(subdirectory) else { continue };
+            copy.create(name).expect("a file").write(0, &platter.inodes[*inode].cached).expect("space");
+        }
+        copy.write_back();
+        copy
+    }
+
+    pub fn subdirectories(&self) -> BTreeSet<String> {
+        let platter = self.0.lock();
+        platter.names.keys().filter_map(|name| Some(format!("{}/", name.split_once('/')?.0))).collect()
+    }
+
+    /// Deletes the files whose names begin like this.
+    pub fn delete_all(&self, prefix: &str) {
+        let mut platter = self.0.lock();
+        platter.sync_names();
+        platter.names.retain(|name, _| !name.starts_with(prefix));
+        platter.sync_names();
     }
 
     pub fn has_failed(&self) -> bool {
@@ -219,7 +298,8 @@ impl Disk {
 impl Files for Disk {
     fn list(&self) -> io::Result<Vec<String>> {
         trace::record("list", &[], &[]);
-        let platter = self.0.lock();
+        let mut platter = self.0.lock();
+        platter.operate()?;
         let mut names = Vec::from_iter(platter.names.keys().filter_map(|name| name.split('/').next()));
         names.dedup();
         Ok(names.into_iter().map(str::to_owned).collect())
@@ -237,14 +317,19 @@ impl Files for Disk {
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
         trace::record_text("open", &[], name);
-        Ok(self.handle(name, self.0.lock().inode(name)?))
+        let mut platter = self.0.lock();
+        platter.operate()?;
+        Ok(self.handle(name, platter.inode(name)?))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
         trace::record_text("remove", &[], name);
         let mut platter = self.0.lock();
-        platter.permit()?;
-        platter.inode(name)?;
+        // A file that is said to be absent is so.
+        match platter.permit() {
+            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+            _ => platter.inode(name)?,
+        };
         platter.link(Some(name), None);
         Ok(())
     }
@@ -260,6 +345,21 @@ impl Files for Disk {
 
     fn move_into(&self, name: &str, subdirectory: &str) -> io::Result<()> {
         self.rename(name, &format!("{subdirectory}/{name}"))
+    }
+
+    fn link_into(&self, names: &[String], subdirectory: &str) -> io::Result<()> {
+        trace::record_text("link", &[], subdirectory);
+        let mut platter = self.0.lock();
+        for name in names {
+            platter.permit()?;
+            let inode = platter.inode(name)?;
+            platter.link(None, Some((&format!("{subdirectory}/{name}"), inode)));
+        }
+        Ok(())
+    }
+
+    fn path(&self) -> &Path {
+        Path::new("simulated")
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -282,9 +382,10 @@ struct Handle {
 impl Source for Handle {
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         trace::record("read", &[self.inode as u64, offset, buffer.len() as u64], &[]);
-        let platter = self.disk.0.lock();
+        let mut platter = self.disk.0.lock();
+        platter.operate()?;
         let bytes = platter.inodes[self.inode].cached.get(offset as usize..offset as usize + buffer.len());
-        buffer.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
+        buffer.copy_from_slice(bytes.ok_or(ErrorKind::UnexpectedEof)?);
         Ok(())
     }
 
@@ -295,13 +396,25 @@ impl Source for Handle {
 
 impl File for Handle {
     fn size(&self) -> io::Result<u64> {
-        Ok(self.disk.0.lock().inodes[self.inode].cached.len() as u64)
+        let mut platter = self.disk.0.lock();
+        platter.operate()?;
+        Ok(platter.inodes[self.inode].cached.len() as u64)
+    }
+
+    fn is_in_place(&self) -> io::Result<bool> {
+        let mut platter = self.disk.0.lock();
+        platter.operate()?;
+        Ok(platter.names.get(&self.name) == Some(&self.inode))
     }
 
     /// A write that fails has written a part of its bytes.
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         trace::record("write", &[self.inode as u64, offset], bytes);
         let mut platter = self.disk.0.lock();
+        let growth = (offset as usize + bytes.len()).saturating_sub(platter.inodes[self.inode].cached.len());
+        if growth > 0 && platter.capacity.is_some_and(|capacity| platter.used() + growth > capacity) {
+            return Err(ErrorKind::StorageFull.into());
+        }
         let permitted = platter.permit();
         let len = if permitted.is_ok() { bytes.len() } else { platter.dice.below(bytes.len() + 1) };
         platter.inodes[self.inode].change(Change::Write(offset as usize, bytes[..len].to_vec()));

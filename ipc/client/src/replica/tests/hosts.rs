@@ -7,7 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::disk::{Disk, Omitted};
+use super::disk::{Disk, Omitted, ERRORS};
 use super::history::{History, TRANSFERS_FAIL};
 use super::world::{Call, Process, World};
 use crate::replica::disk::{self, JobRunner, LogWriter, Opened, Owner};
@@ -18,7 +18,9 @@ use crate::replica::protocol::{Protocol, Urgency};
 use crate::{Error, Found, Member, Result, StateMachine};
 
 /// Small, so that every run has several segments and compactions.
-pub const LIMITS: Limits = Limits { segment: 2000, log: 3000, catch_up: 5000 };
+pub const LIMITS: Limits = Limits { segment: 2000, log: 3000, catch_up: 5000, chunk: 700 };
+
+const TOO_MANY_COPIES: &str = "move one of them out of the directory";
 
 /// Which replicas have a directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +40,7 @@ pub enum Incident {
     CatchUp,
     Transfer,
     Compaction,
+    FailedJob,
 }
 
 pub struct Hosts {
@@ -46,9 +49,9 @@ pub struct Hosts {
     /// The nodes whose files were damaged after their last start.
     pub damaged: BTreeSet<u32>,
     /// The nodes that have started without a state, and have not acknowledged a log since.
-    empty: BTreeSet<u32>,
+    pub empty: BTreeSet<u32>,
     /// The nodes whose disks were made to fail after their last start.
-    failing: BTreeSet<u32>,
+    pub failing: BTreeSet<u32>,
     /// The nodes whose disks do nothing at present.
     pub slow: BTreeSet<u32>,
     pub incidents: BTreeMap<Incident, usize>,
@@ -68,6 +71,7 @@ impl Hosts {
         self.slow.clear();
         for disk in self.disks.values() {
             disk.fail_after(None);
+            disk.set_glitch(None);
         }
     }
 
@@ -76,7 +80,7 @@ impl Hosts {
         self.disks.contains_key(&node) && !self.damaged.contains(&node) && !self.empty.contains(&node)
     }
 
-    fn count(&mut self, incident: Incident) {
+    pub fn count(&mut self, incident: Incident) {
         *self.incidents.entry(incident).or_default() += 1;
     }
 }
@@ -112,15 +116,22 @@ impl DiskWork {
     }
 
     fn append(&mut self) {
-        if let Some(batch) = self.batches.pop_front() {
+        let Some(batch) = self.batches.pop_front() else { return };
+        if !self.has_failed() {
             self.results.push_back(self.writer.append(&batch).map(|obsolete| Done::Synced { obsolete }));
         }
     }
 
+    /// Checks the files, as the log's thread does each second.
+    pub fn verify(&mut self) {
+        if let Err(error) = self.writer.verify() {
+            self.results.push_back(Err(error));
+        }
+    }
+
     fn perform(&mut self) {
-        let Some(job) = self.jobs.pop_front() else { return };
-        if !self.has_failed() {
-            self.results.push_back(self.runner.perform(job));
+        if let Some(job) = self.jobs.pop_front() {
+            self.results.push_back(Ok(self.runner.perform(job)));
         }
     }
 }
@@ -140,19 +151,21 @@ impl World {
         let omitted = self.hosts.omitted;
         let disk = self.hosts.disks.entry(node).or_insert_with(|| Disk::new(seed, omitted)).clone();
         let opened = loop {
-            let changes = self.dice.below(12);
-            let must_fail = self.dice.below(4) == 0;
-            disk.fail_after(if must_fail { Some(changes) } else { None });
+            let fault = self.dice.below(8);
+            disk.fail_after(if fault < 2 { Some(self.dice.below(12)) } else { None });
+            disk.set_glitch(if fault == 2 { Some(self.glitch(40)) } else { None });
             let salt = self.dice.below(usize::MAX) as u64;
             match disk::open(Arc::new(disk.clone()), Owner { group: "test", node }, salt, LIMITS) {
                 Ok(opened) => break opened,
-                Err(error) => assert!(disk.has_failed(), "{error}"),
+                Err(error) if error.to_string().contains(TOO_MANY_COPIES) => self.remove_copies(node),
+                Err(error) => assert!(disk.has_failed() || fault == 2 && !disk.awaits_glitch(), "{error}"),
             }
             if self.dice.below(2) == 0 {
                 disk.cut_power();
             }
         };
         disk.fail_after(None);
+        disk.set_glitch(None);
         self.hosts.failing.remove(&node);
         let was_damaged = self.hosts.damaged.remove(&node);
         if opened.found == Found::Damaged {
@@ -165,6 +178,19 @@ impl World {
         Some(opened)
     }
 
+    /// An error for one of the next `count` operations.
+    fn glitch(&mut self, count: usize) -> (usize, io::ErrorKind) {
+        (self.dice.below(count), *self.dice.of(&ERRORS))
+    }
+
+    /// Removes the files that a node has set aside, as an operator does who no longer needs them.
+    pub fn remove_copies(&mut self, node: u32) {
+        let disk = &self.hosts.disks[&node];
+        for subdirectory in disk.subdirectories() {
+            disk.delete_all(&subdirectory);
+        }
+    }
+
     pub fn take_disk_results(&mut self, member: Member) -> Result<()> {
         let Some(Process { protocol, disk: Some(disk), .. }) = self.processes.get_mut(&member) else { return Ok(()) };
         for result in disk.results.drain(..) {
@@ -173,11 +199,17 @@ impl World {
                 Done::Recalled { entries: Some(_), .. } => self.hosts.count(Incident::CatchUp),
                 Done::Unpacked { .. } => self.hosts.count(Incident::Transfer),
                 Done::Sealed { .. } => self.hosts.count(Incident::Compaction),
+                Done::Failed { .. } => self.hosts.count(Incident::FailedJob),
                 _ => {}
             }
             protocol.on_done(done, self.now);
         }
         Ok(())
+    }
+
+    /// Lets the disk of a process do a job that its protocol has not asked for.
+    pub fn perform(&mut self, member: Member, job: Job) -> Done {
+        self.process(member).disk.as_mut().expect("a directory").runner.perform(job)
     }
 
     /// Whether the disk has verified a received snapshot, and the process has yet to take that result.
@@ -214,7 +246,7 @@ impl World {
             self.hosts.empty.remove(&member.node);
         }
         disk.batches.extend(protocol.take_batch(Urgency::Normal, self.now));
-        disk.jobs.extend(std::iter::from_fn(|| protocol.take_job()));
+        disk.jobs.extend(std::iter::from_fn(|| protocol.take_job(self.now)));
         if disk.snapshot.is_none() && protocol.begin_snapshot(self.now) {
             let mut bytes = Vec::new();
             let result = current.call(|current| current.state.save_to(&mut bytes))?;
@@ -243,7 +275,11 @@ impl World {
     pub fn on_storage_failure(&mut self, member: Member, reason: &str) {
         let disk = self.hosts.disks[&member.node].clone();
         let has_fault = self.hosts.failing.contains(&member.node) || self.hosts.damaged.contains(&member.node);
-        assert!(has_fault, "{member} has stopped: {reason}");
+        if reason.contains(TOO_MANY_COPIES) {
+            self.remove_copies(member.node);
+        } else {
+            assert!(has_fault, "{member} has stopped: {reason}");
+        }
         self.hosts.count(Incident::FailedWrite);
         self.end(member.node);
         if self.dice.below(2) == 0 {
@@ -290,6 +326,16 @@ impl World {
                 self.hosts.disks.remove(&node);
                 self.start(node);
             }
+            451..=454 if may_all_crash => {
+                disk.set_glitch(Some(self.glitch(20)));
+                self.hosts.failing.insert(node);
+            }
+            455..=470 => {
+                if let Some(work) = &mut self.process(member).disk {
+                    work.verify();
+                }
+            }
+            471..=520 => self.fail_job(member),
             8..=10 => _ = self.hosts.slow.insert(node),
             11..=30 => _ = self.hosts.slow.remove(&node),
             31..=33 => disk.write_back(),
@@ -303,6 +349,16 @@ impl World {
             _ => return false,
         }
         true
+    }
+
+    /// Lets an operation of the next job fail. That excuses no stop of the replica.
+    fn fail_job(&mut self, member: Member) {
+        let disk = self.hosts.disks[&member.node].clone();
+        let glitch = self.glitch(6);
+        let Some(work) = &mut self.process(member).disk else { return };
+        disk.set_glitch(Some(glitch));
+        work.perform();
+        disk.set_glitch(None);
     }
 
     /// Cuts the power of all nodes or of most, perhaps just after their ring has broken. Some start again.

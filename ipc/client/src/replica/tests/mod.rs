@@ -8,6 +8,7 @@ mod donors;
 mod files;
 mod history;
 mod hosts;
+mod housekeeping;
 mod leases;
 mod losses;
 mod older;
@@ -303,7 +304,8 @@ fn a_request_during_a_transfer_whose_start_was_missed_is_repeated() {
     let now = Instant::now();
     let [donor, other] = [1, 2].map(|node| Member { node, pid: 1 });
     let view = form(&[(donor, rank(4, 7), None), (other, rank(4, 0), None)]).expect("a majority");
-    let mut reception = Reception::new(view.donor(), Need::Snapshot, Log::new(Version::at(view.base().position)), now);
+    let mut reception =
+        Reception::new(view.donor(), Need::Snapshot, 0, Log::new(Version::at(view.base().position)), now);
     reception.mark_requested();
     reception.on_own_request(now);
     let asks = [2, 4].map(|offset| {

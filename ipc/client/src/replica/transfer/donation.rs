@@ -3,17 +3,18 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::replica::model::jobs::Jobs;
 use crate::replica::model::wire::{Chunk, Frame, Need};
-use crate::replica::model::work::Job;
+use crate::replica::model::work::{ExportPlan, Job};
 use crate::replica::public::Position;
 
 const CHUNK: usize = 256 * 1024;
-/// The maximum bytes of chunks in flight. It limits how long the donor's own updates and acknowledgements queue behind
+/// The maximum number of chunks in flight. It limits how long the donor's own updates and acknowledgements queue behind
 /// them.
-const IN_FLIGHT: u64 = 16 * CHUNK as u64;
+const IN_FLIGHT: usize = 16;
 /// The maximum number of characters of the error text that a donor sends if it cannot take a snapshot.
 const REASON_MAX: usize = 500;
 /// How often a donor says that its snapshot grows. A recipient waits several times as long before it asks another.
@@ -39,8 +40,8 @@ pub struct Donation {
 
 enum Stage {
     Waiting,
-    /// The state is writing its snapshot to this file.
-    Writing(u64),
+    /// The directory's snapshot is to be sent, after any compaction that is due.
+    Preparing,
     /// The entries are being read from the log on disk.
     Recalling,
     Sending(Sending),
@@ -49,24 +50,29 @@ enum Stage {
 
 struct Sending {
     source: Source,
+    /// The size of the whole transfer. An export gives an estimate until it has read its last chunk.
     total: u64,
     sent: u64,
-    delivered: u64,
+    /// The chunks that are sent and not delivered yet.
+    in_flight: usize,
 }
 
 enum Source {
     Memory(Vec<u8>),
-    /// `requested` bytes have been asked of the disk, and the `chunks` have been read but not sent.
-    File {
-        file: u64,
-        requested: u64,
-        chunks: VecDeque<Vec<u8>>,
-    },
+    Export(Export),
+}
+
+/// The fields of its jobs, and its chunks: how many have been asked of the disk, and those that are read but not sent.
+struct Export {
+    file: u64,
+    plan: Arc<ExportPlan>,
+    requested: usize,
+    chunks: VecDeque<Vec<u8>>,
 }
 
 impl Stage {
     fn sending(source: Source, total: u64) -> Stage {
-        Stage::Sending(Sending { source, total, sent: 0, delivered: 0 })
+        Stage::Sending(Sending { source, total, sent: 0, in_flight: 0 })
     }
 
     fn sending_bytes(bytes: Vec<u8>) -> Stage {
@@ -74,8 +80,8 @@ impl Stage {
         Stage::sending(Source::Memory(bytes), total)
     }
 
-    fn refusing(error: &io::Error) -> Stage {
-        Stage::Refusing(error.to_string().chars().take(REASON_MAX).collect())
+    fn refusing(reason: &str) -> Stage {
+        Stage::Refusing(reason.chars().take(REASON_MAX).collect())
     }
 }
 
@@ -103,35 +109,40 @@ impl Donation {
     pub fn on_image(&mut self, image: io::Result<Vec<u8>>) {
         self.stage = match image {
             Ok(image) => Stage::sending_bytes(image),
-            Err(error) => Stage::refusing(&error),
+            Err(error) => Stage::refusing(&error.to_string()),
         };
     }
 
-    /// Returns the file to which the state is to write its snapshot.
-    pub fn begin_file(&mut self, jobs: &mut Jobs) -> u64 {
-        let file = jobs.new_transfer_file();
-        self.stage = Stage::Writing(file);
-        file
+    /// Waits for `export`.
+    pub fn prepare(&mut self) {
+        self.stage = Stage::Preparing;
     }
 
-    pub fn is_writing(&self, file: u64) -> bool {
-        matches!(self.stage, Stage::Writing(current) if current == file)
+    pub fn is_preparing(&self) -> bool {
+        matches!(self.stage, Stage::Preparing)
     }
 
-    /// Begins to send the image in the file from `begin_file`, which has this size.
-    pub fn on_file(&mut self, size: io::Result<u64>, jobs: &mut Jobs) {
-        let Stage::Writing(file) = self.stage else { return };
-        match size {
-            Ok(size) => self.stage = Stage::sending(Source::File { file, requested: 0, chunks: VecDeque::new() }, size),
-            Err(error) => {
-                jobs.discard(file);
-                self.stage = Stage::refusing(&error);
-            }
-        }
+    /// Begins to send an image from the directory's files.
+    pub fn export(&mut self, plan: ExportPlan, jobs: &mut Jobs) {
+        let export =
+            Export { file: jobs.new_transfer_file(), plan: Arc::new(plan), requested: 0, chunks: VecDeque::new() };
+        self.stage = Stage::sending(Source::Export(export), u64::MAX);
     }
 
-    /// Notes that any of this replica's snapshot files has grown. A compaction delays a transfer just like its own
-    /// file.
+    /// The number of the export in progress.
+    pub fn exported_file(&self) -> Option<u64> {
+        let Stage::Sending(Sending { source: Source::Export(export), .. }) = &self.stage else { return None };
+        Some(export.file)
+    }
+
+    /// Gives up the export in progress, and tells the recipients why.
+    pub fn on_failed_export(&mut self, reason: &str, jobs: &mut Jobs) {
+        let Some(file) = self.exported_file() else { return };
+        jobs.discard(file);
+        self.stage = Stage::refusing(reason);
+    }
+
+    /// Notes that any of this replica's snapshot files has grown, as in the compaction that precedes an export.
     pub fn on_growth(&mut self, now: Instant) {
         let is_awaited = !self.needs.is_empty();
         if is_awaited && now.duration_since(self.announced_at) >= PREPARING_PERIOD {
@@ -163,21 +174,26 @@ impl Donation {
 
     /// Asks the disk for the chunks that may be sent next.
     pub fn read_ahead(&mut self, jobs: &mut Jobs) {
-        let Stage::Sending(Sending { source: Source::File { file, requested, .. }, total, delivered, .. }) =
-            &mut self.stage
-        else {
-            return;
-        };
-        while *requested < (*total).min(*delivered + IN_FLIGHT) {
-            jobs.push(Job::Read { file: *file, len: CHUNK });
-            *requested += CHUNK as u64;
+        let Stage::Sending(sending) = &mut self.stage else { return };
+        let Source::Export(Export { file, plan, requested, chunks }) = &mut sending.source else { return };
+        let read: u64 = chunks.iter().map(|chunk| chunk.len() as u64).sum();
+        let has_all = sending.sent + read >= sending.total;
+        while !has_all && *requested + chunks.len() + sending.in_flight < IN_FLIGHT {
+            jobs.push(Job::Export { file: *file, plan: Arc::clone(plan) });
+            *requested += 1;
         }
     }
 
-    pub fn on_read(&mut self, read_file: u64, bytes: Vec<u8>) {
-        let Stage::Sending(Sending { source: Source::File { file, chunks, .. }, .. }) = &mut self.stage else { return };
-        if *file == read_file {
-            chunks.push_back(bytes);
+    pub fn on_exported(&mut self, file: u64, bytes: Vec<u8>, total: u64) {
+        let Stage::Sending(sending) = &mut self.stage else { return };
+        let Source::Export(export) = &mut sending.source else { return };
+        if export.file != file {
+            return;
+        }
+        export.requested -= 1;
+        sending.total = total;
+        if !bytes.is_empty() {
+            export.chunks.push_back(bytes);
         }
     }
 
@@ -192,7 +208,7 @@ impl Donation {
             Stage::Sending(sending) => Some(Frame::Answer { need, chunk: sending.next_chunk()? }),
             Stage::Refusing(reason) if is_donors_snapshot => Some(Frame::Failure(reason.as_bytes())),
             Stage::Refusing(reason) => Some(Frame::Refusal { need, reason: reason.as_bytes() }),
-            Stage::Waiting | Stage::Writing(_) | Stage::Recalling => None,
+            Stage::Waiting | Stage::Preparing | Stage::Recalling => None,
         }
     }
 
@@ -201,10 +217,7 @@ impl Donation {
         if self.must_announce {
             self.must_announce = false;
         } else if let Stage::Sending(sending) = &mut self.stage {
-            sending.sent += CHUNK as u64;
-            if let Source::File { chunks, .. } = &mut sending.source {
-                chunks.pop_front();
-            }
+            sending.mark_sent();
         } else {
             self.finish(None);
         }
@@ -213,8 +226,9 @@ impl Donation {
     /// Called when the group has delivered one of this replica's chunks back to it.
     pub fn on_own_chunk(&mut self, jobs: Option<&mut Jobs>) {
         let Stage::Sending(sending) = &mut self.stage else { return };
-        sending.delivered += CHUNK as u64;
-        if sending.delivered >= sending.total {
+        // A chunk of a transfer that has failed can arrive during the next one.
+        sending.in_flight = sending.in_flight.saturating_sub(1);
+        if sending.in_flight == 0 && sending.sent >= sending.total {
             self.finish(jobs);
         }
     }
@@ -227,25 +241,30 @@ impl Donation {
 
     fn finish(&mut self, jobs: Option<&mut Jobs>) {
         self.needs.pop_front();
-        let file = match std::mem::replace(&mut self.stage, Stage::Waiting) {
-            Stage::Writing(file) | Stage::Sending(Sending { source: Source::File { file, .. }, .. }) => file,
-            _ => return,
-        };
-        if let Some(jobs) = jobs {
+        if let (Some(file), Some(jobs)) = (self.exported_file(), jobs) {
             jobs.discard(file);
         }
+        self.stage = Stage::Waiting;
     }
 }
 
 impl Sending {
     fn next_chunk(&self) -> Option<Chunk<'_>> {
-        if self.sent >= self.total.min(self.delivered + IN_FLIGHT) {
+        if self.in_flight >= IN_FLIGHT {
             return None;
         }
         let data = match &self.source {
             Source::Memory(bytes) => bytes[self.sent as usize..].chunks(CHUNK).next()?,
-            Source::File { chunks, .. } => chunks.front()?,
+            Source::Export(export) => export.chunks.front()?,
         };
         Some(Chunk { total: self.total, offset: self.sent, data })
+    }
+
+    fn mark_sent(&mut self) {
+        self.sent += self.next_chunk().map_or(0, |chunk| chunk.data.len() as u64);
+        self.in_flight += 1;
+        if let Source::Export(export) = &mut self.source {
+            export.chunks.pop_front();
+        }
     }
 }

@@ -10,9 +10,10 @@ use crate::replica::model::current::Current;
 use crate::replica::model::image;
 use crate::replica::model::jobs::Jobs;
 use crate::replica::model::log::Log;
+use crate::replica::model::stored::Snapshot;
 use crate::replica::model::wire::{Chunk, Frame, Need};
 use crate::replica::model::work::{Job, Root};
-use crate::replica::public::{SnapshotReader, StateMachine, Version, Wait};
+use crate::replica::public::{StateMachine, Version, Wait};
 use crate::Member;
 
 /// How long a donor may be silent before another is asked, if no update can succeed meanwhile. Asking costs only a
@@ -33,6 +34,8 @@ pub struct Reception {
     /// The entries of this view.
     entries: Log,
     need: Need,
+    /// An index up to which the view's base is known to be committed.
+    committed: u64,
     /// The donor that the view has chosen.
     first_donor: Member,
     /// The member that is asked, or whose transfer is accepted.
@@ -70,8 +73,7 @@ enum Stage {
     InMemory(Vec<u8>),
     InFile {
         file: u64,
-        snapshot: SnapshotReader,
-        log: Log,
+        image: Box<(Snapshot, Log)>,
     },
 }
 
@@ -81,10 +83,11 @@ enum Sink {
 }
 
 impl Reception {
-    pub fn new(donor: Member, need: Need, entries: Log, now: Instant) -> Reception {
+    pub fn new(donor: Member, need: Need, committed: u64, entries: Log, now: Instant) -> Reception {
         Reception {
             entries,
             need,
+            committed,
             first_donor: donor,
             donor,
             request: Request::Due(now),
@@ -242,20 +245,33 @@ impl Reception {
         match (sink, jobs) {
             (Sink::Memory(bytes), _) => self.stage = Stage::InMemory(bytes),
             (Sink::File(file), Some(jobs)) => {
-                jobs.push(Job::Unpack { file });
+                jobs.push(Job::Unpack { file, committed: self.committed });
                 self.stage = Stage::Unpacking(file);
             }
             (Sink::File(_), None) => unreachable!("only a replica with a directory has files"),
         }
     }
 
-    pub fn on_unpacked(&mut self, file: u64, image: Option<(SnapshotReader, Log)>, jobs: &mut Jobs, now: Instant) {
-        if !matches!(self.stage, Stage::Unpacking(awaited) if awaited == file) {
-            return;
+    pub fn on_unpacked(&mut self, file: u64, image: Box<(Snapshot, Log)>) {
+        if self.file() == Some(file) {
+            self.stage = Stage::InFile { file, image };
         }
-        match image {
-            Some((snapshot, log)) => self.stage = Stage::InFile { file, snapshot, log },
-            None => self.fail(MISMATCH.to_owned(), Some(jobs), now),
+    }
+
+    /// Called when the directory has failed to write, check or sync a file.
+    pub fn on_failed_file(&mut self, file: u64, reason: String, jobs: &mut Jobs, now: Instant) {
+        if self.file() == Some(file) {
+            self.fail(reason, Some(jobs), now);
+        }
+    }
+
+    /// The file with what has been received.
+    fn file(&self) -> Option<u64> {
+        match self.stage {
+            Stage::Receiving { sink: Sink::File(file), .. } | Stage::Unpacking(file) | Stage::InFile { file, .. } => {
+                Some(file)
+            }
+            _ => None,
         }
     }
 
@@ -283,7 +299,8 @@ impl Reception {
         if self.needs_snapshot() {
             return None;
         }
-        let Stage::InMemory(bytes) = &self.stage else { return None };
+        let Stage::InMemory(bytes) = &mut self.stage else { return None };
+        let bytes = std::mem::take(bytes);
         let mut log = Log::new(applied.clone());
         let mut rest = &bytes[..];
         while let Some(entry) = image::take_entry(&mut rest) {
@@ -331,11 +348,11 @@ impl Reception {
                 current.state.load(std::mem::take(image)).map_err(refused)?;
                 Ok((log, None))
             }
-            Stage::InFile { file, snapshot, log } if self.entries.contains(log.end()) => {
+            Stage::InFile { file, image } if self.entries.contains(image.1.end()) => {
+                let (snapshot, log) = &mut **image;
                 current.load_from(snapshot).map_err(refused)?;
-                let root = Root { file: *file, index: log.start().position.index, size: snapshot.size() };
                 let empty = Log::new(log.start().clone());
-                Ok((std::mem::replace(log, empty), Some(root)))
+                Ok((std::mem::replace(log, empty), Some(Root::of(*file, snapshot))))
             }
             _ => Err(MISMATCH.to_owned()),
         }
@@ -350,15 +367,10 @@ impl Reception {
 
     /// Drops what has been received.
     fn abandon(&mut self, jobs: Option<&mut Jobs>) {
-        let file = match std::mem::replace(&mut self.stage, Stage::Waiting) {
-            Stage::Receiving { sink: Sink::File(file), .. } | Stage::Unpacking(file) | Stage::InFile { file, .. } => {
-                file
-            }
-            _ => return,
-        };
-        if let Some(jobs) = jobs {
+        if let (Some(file), Some(jobs)) = (self.file(), jobs) {
             jobs.discard(file);
         }
+        self.stage = Stage::Waiting;
     }
 }
 
