@@ -117,7 +117,7 @@
 #define EVENSONG_WAIT_QUORUM 1
 
 /**
- * At most half of the nodes have a replica.
+ * At most half of the nodes have a replica that counts. In a durable group, only one with a directory does.
  */
 #define EVENSONG_WAIT_MORE_REPLICAS 2
 
@@ -166,6 +166,17 @@
  * A replica of release 0.6.0 or earlier is in the group. Upgrade all replicas of such a group to 0.7.0 first.
  */
 #define EVENSONG_WAIT_OLDER_REPLICAS 11
+
+/**
+ * The directories have histories that do not belong together, and none is on a majority of the nodes. The text of the
+ * status names them.
+ */
+#define EVENSONG_WAIT_LINEAGES 12
+
+/**
+ * The group would start empty, but a directory has files that were set aside. The text of the status says how to go on.
+ */
+#define EVENSONG_WAIT_SET_ASIDE 13
 
 /**
  * As `evensong_election_campaign`.
@@ -450,13 +461,19 @@ typedef struct evensong_replica_status_t {
    */
   uint32_t directory;
   /**
-   * 1 if all `members` have a directory, so that successful updates survive a power failure, and otherwise 0.
+   * 1 if only `members` with a directory count, so that successful updates survive a power failure, and otherwise 0.
    */
   uint32_t is_durable;
   /**
    * What was damaged in the directory, and where the files are kept. It is empty if nothing was damaged.
    */
   char damage[EVENSONG_REPLICA_TEXT_SIZE];
+  /**
+   * What an operator should know, although it keeps this replica from nothing: that the group is not protected yet
+   * against mistakes with directories, that it leaves out a replica of release 0.7.0, or that this replica's
+   * directory was an earlier copy. It is empty otherwise.
+   */
+  char remark[EVENSONG_REPLICA_TEXT_SIZE];
 } evensong_replica_status_t;
 
 /**

@@ -93,9 +93,13 @@ pub enum Error {
     #[error("cannot use the directory {0}")]
     Directory(String),
     /// A replica could not read, write or sync its files, and has stopped. It has acknowledged nothing that was not
-    /// synced. In [`Status::retrying`](crate::Status::retrying), the state has failed to write a snapshot instead.
+    /// synced. In [`Status::retrying`](crate::Status::retrying), a snapshot or a removal has failed instead, and is repeated.
     #[error("the replica cannot keep its state on disk: {0}")]
     Storage(String),
+    /// A replica's directory has a history that does not belong to that of its group, as when it comes from another
+    /// cluster. The replica has stopped, and has kept its files.
+    #[error("the replica has stopped, because {0}")]
+    Foreign(String),
 }
 
 impl Error {

@@ -68,8 +68,8 @@ pub use map::{Change, Map, Value};
 #[doc(hidden)]
 pub use replica::embedding;
 pub use replica::{
-    Found, Loss, OnLoss, Pending, Replica, ReplicaId, ReplicaOptions, SnapshotReader, Stamp, State, StateMachine,
-    Status, Update, Version, Wait,
+    Found, Loss, OnLoss, Pending, Remark, Replica, ReplicaId, ReplicaOptions, SnapshotReader, Stamp, State,
+    StateMachine, Status, Update, Version, Wait,
 };
 pub use sender::{Sender, MAX_MESSAGE_SIZE};
 pub use watch::Watch;

@@ -41,6 +41,7 @@ pub fn status(status: Status, explain: impl FnOnce(Error) -> Failure) -> evenson
         directory: status.directory.as_ref().map_or(EVENSONG_DIRECTORY_NONE, found),
         is_durable: status.is_durable.into(),
         damage: failure::text(status.damage.as_deref().unwrap_or_default()),
+        remark: failure::text(&Vec::from_iter(status.remarks.iter().map(ToString::to_string)).join("; ")),
     }
 }
 
@@ -55,7 +56,7 @@ fn found(found: &Found) -> u32 {
 fn wait(wait: &Wait) -> u32 {
     match wait {
         Wait::Quorum => EVENSONG_WAIT_QUORUM,
-        Wait::MoreReplicas { .. } => EVENSONG_WAIT_MORE_REPLICAS,
+        Wait::MoreReplicas { .. } | Wait::MoreDirectories { .. } => EVENSONG_WAIT_MORE_REPLICAS,
         Wait::AbsentNodes(_) => EVENSONG_WAIT_ABSENT_NODES,
         Wait::Replicas(_) => EVENSONG_WAIT_REPLICAS,
         Wait::Snapshot(_) => EVENSONG_WAIT_SNAPSHOT,
@@ -64,6 +65,8 @@ fn wait(wait: &Wait) -> u32 {
         Wait::Updates(_) => EVENSONG_WAIT_UPDATES,
         Wait::Directory => EVENSONG_WAIT_DIRECTORY,
         Wait::OlderReplicas(_) => EVENSONG_WAIT_OLDER_REPLICAS,
+        Wait::Lineages(_) => EVENSONG_WAIT_LINEAGES,
+        Wait::SetAside(_) => EVENSONG_WAIT_SET_ASIDE,
         _ => EVENSONG_WAIT_DAEMON,
     }
 }

@@ -78,7 +78,7 @@ impl From<Error> for Failure {
                 let text = format!("{error}; the loss callback has not returned EVENSONG_LOSS_CONTINUE");
                 return Failure::new(cs_error_t::CS_ERR_FAILED_OPERATION, text);
             }
-            Error::Stopped(_) | Error::Storage(_) => cs_error_t::CS_ERR_FAILED_OPERATION,
+            Error::Stopped(_) | Error::Storage(_) | Error::Foreign(_) => cs_error_t::CS_ERR_FAILED_OPERATION,
             Error::Incompatible => cs_error_t::CS_ERR_VERSION,
             Error::PermissionDenied | Error::Directory(_) => cs_error_t::CS_ERR_ACCESS,
             Error::Invalid(_) => cs_error_t::CS_ERR_INVALID_PARAM,

@@ -152,7 +152,7 @@ impl Instance {
         match (error, breakage) {
             (Error::Stopped(_), Some(reason)) => Failure::new(
                 cs_error_t::CS_ERR_FAILED_OPERATION,
-                format!("the replica has stopped, because {reason}: finalize it, and start again without its state"),
+                format!("the replica has stopped, because {reason}: correct the program, and start it again. Keep any directory as it is, because it has all updates"),
             ),
             (error, _) => error.into(),
         }

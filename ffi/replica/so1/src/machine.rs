@@ -54,8 +54,8 @@ impl Machine {
 
     /// Stops the replica as a panic of a Rust state does, but prints nothing. The callback has already returned, so the
     /// unwinding passes only Rust frames, up to where the replica catches it.
-    fn break_down(&self, reason: &io::Error) -> ! {
-        self.breakage.get_or_init(|| reason.to_string());
+    fn break_down(&self, reason: &io::Error, at: Stamp) -> ! {
+        self.breakage.get_or_init(|| format!("at position {at} {reason}"));
         std::panic::resume_unwind(Box::new(()))
     }
 
@@ -77,7 +77,8 @@ impl StateMachine for Machine {
 
     fn execute(&mut self, update: Update<'_>) -> Vec<u8> {
         let sender = convert::id(update.sender);
-        let stamp = convert::stamp(update.stamp);
+        let at = update.stamp;
+        let stamp = convert::stamp(at);
         let update = evensong_update_t { data: update.data.as_ptr().cast(), len: update.data.len(), sender, stamp };
         let mut output = Vec::new();
         let applied = collect("apply", Sink::Memory(&mut output), |result| {
@@ -86,18 +87,18 @@ impl StateMachine for Machine {
             unsafe { (self.apply)(self.context.get(), &raw const update, result) }
         });
         if let Err(reason) = applied {
-            self.break_down(&reason);
+            self.break_down(&reason, at);
         }
         output
     }
 
-    fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
+    fn set_members(&mut self, members: &[ReplicaId], at: Stamp) {
         let Some(callback) = self.members else { return };
         let members = Vec::from_iter(members.iter().copied().map(convert::id));
-        let stamp = convert::stamp(stamp);
+        let stamp = convert::stamp(at);
         // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the call.
         let call = || unsafe { callback(self.context.get(), members.as_ptr(), members.len(), &raw const stamp) };
-        check("members", call).unwrap_or_else(|reason| self.break_down(&reason));
+        check("members", call).unwrap_or_else(|reason| self.break_down(&reason, at));
     }
 
     fn save(&self) -> io::Result<Vec<u8>> {

@@ -60,7 +60,7 @@ pub const EVENSONG_LOSS_STOP: c_int = -1;
 pub const EVENSONG_WAIT_NONE: u32 = 0;
 /// Its partition has no quorum.
 pub const EVENSONG_WAIT_QUORUM: u32 = 1;
-/// At most half of the nodes have a replica.
+/// At most half of the nodes have a replica that counts. In a durable group, only one with a directory does.
 pub const EVENSONG_WAIT_MORE_REPLICAS: u32 = 2;
 /// An absent node may have newer updates. Bring it back, and do not restart the running replicas. If it is gone for
 /// good, call `evensong_replica_stop_waiting`.
@@ -81,6 +81,11 @@ pub const EVENSONG_WAIT_UPDATES: u32 = 9;
 pub const EVENSONG_WAIT_DIRECTORY: u32 = 10;
 /// A replica of release 0.6.0 or earlier is in the group. Upgrade all replicas of such a group to 0.7.0 first.
 pub const EVENSONG_WAIT_OLDER_REPLICAS: u32 = 11;
+/// The directories have histories that do not belong together, and none is on a majority of the nodes. The text of the
+/// status names them.
+pub const EVENSONG_WAIT_LINEAGES: u32 = 12;
+/// The group would start empty, but a directory has files that were set aside. The text of the status says how to go on.
+pub const EVENSONG_WAIT_SET_ASIDE: u32 = 13;
 
 /// As `evensong_election_campaign`.
 pub const EVENSONG_ELECTION_CAMPAIGN: u32 = 1;
@@ -183,10 +188,14 @@ pub struct evensong_replica_status_t {
     /// One of `EVENSONG_DIRECTORY_*`: what the replica has found in its directory at its start. A later release may
     /// add other values.
     pub directory: u32,
-    /// 1 if all `members` have a directory, so that successful updates survive a power failure, and otherwise 0.
+    /// 1 if only `members` with a directory count, so that successful updates survive a power failure, and otherwise 0.
     pub is_durable: u32,
     /// What was damaged in the directory, and where the files are kept. It is empty if nothing was damaged.
     pub damage: [c_char; EVENSONG_REPLICA_TEXT_SIZE],
+    /// What an operator should know, although it keeps this replica from nothing: that the group is not protected yet
+    /// against mistakes with directories, that it leaves out a replica of release 0.7.0, or that this replica's
+    /// directory was an earlier copy. It is empty otherwise.
+    pub remark: [c_char; EVENSONG_REPLICA_TEXT_SIZE],
 }
 
 /// Applies `update` to the state, and may append an answer for its sender to `result`. It runs on the library's thread,

@@ -23,3 +23,19 @@ pub fn take_bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = usize::try_from(take_u64(rest)?).ok()?;
     rest.split_off(..len)
 }
+
+/// Puts 0, or 1 and the value.
+pub fn put_option<T>(out: &mut Vec<u8>, value: Option<&T>, put: impl FnOnce(&T, &mut Vec<u8>)) {
+    put_u64s(out, [u64::from(value.is_some())]);
+    if let Some(value) = value {
+        put(value, out);
+    }
+}
+
+#[expect(clippy::option_option, reason = "the outer option is that of every `take` function")]
+pub fn take_option<T>(bytes: &mut &[u8], take: impl FnOnce(&mut &[u8]) -> Option<T>) -> Option<Option<T>> {
+    if take_u64(bytes)? == 0 {
+        return Some(None);
+    }
+    take(bytes).map(Some)
+}

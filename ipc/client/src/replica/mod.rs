@@ -26,7 +26,7 @@ mod transfer;
 pub(crate) use self::model::current::Current;
 pub(crate) use self::protocol::LeaseRequest;
 pub use self::public::{
-    Found, Loss, OnLoss, ReplicaId, ReplicaOptions, SnapshotReader, Stamp, State, StateMachine, Status, Update,
+    Found, Loss, OnLoss, Remark, ReplicaId, ReplicaOptions, SnapshotReader, Stamp, State, StateMachine, Status, Update,
     Version, Wait,
 };
 pub use self::runtime::{embedding, Pending, Replica};

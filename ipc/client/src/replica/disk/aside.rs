@@ -13,8 +13,12 @@ const COPIES_MAX: usize = 3;
 const DAMAGED: &str = "damaged-";
 const OVERRULED: &str = "overruled-";
 
+pub fn has_copies(names: &[String]) -> bool {
+    !among(names).is_empty()
+}
+
 /// The copies among the names in a directory.
-pub fn among(names: &[String]) -> Vec<String> {
+fn among(names: &[String]) -> Vec<String> {
     let is_copy = |name: &&String| name.starts_with(DAMAGED) || name.starts_with(OVERRULED);
     let mut copies = Vec::from_iter(names.iter().filter(is_copy).cloned());
     copies.sort();

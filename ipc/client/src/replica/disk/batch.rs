@@ -2,30 +2,49 @@
 //!
 //! A batch is a label (see `label`) with its serial number, the length of its payload and the payload's CRC-32,
 //! followed by that payload. The payload consists of 64-bit fields: the index of the applied state, the number of runs,
-//! the runs, and the standing in the order of its fields. A run is the index and digest that it follows, its length in
-//! bytes, and its entries, which are encoded as in an `image`.
+//! the runs, the standing in the order of its fields, and the register. A run is the index and digest that it follows,
+//! its length in bytes, and its entries, which are encoded as in an `image`. A batch of release 0.7.0 ends after the sets.
+
+use std::sync::Arc;
 
 use super::label::{self, Tag};
-use crate::replica::fields::{put_bytes, put_u64s, take_bytes, take_u64};
+use crate::replica::fields::{put_bytes, put_option, put_u64s, take_bytes, take_option, take_u64};
+use crate::replica::model::charter::Charter;
 use crate::replica::model::image;
 use crate::replica::model::log::Log;
 use crate::replica::model::nodes::{set_fields, take_sets};
+use crate::replica::model::register::Register;
 use crate::replica::model::work::{Batch, Run, Standing};
 use crate::replica::public::{Epoch, Position, Version};
 
 const TAG: Tag = *b"evrl";
 pub const HEADER: usize = label::OVERHEAD + 24;
 
-pub fn encode(batch: &Batch, salt: u64, serial: u64) -> Vec<u8> {
+/// The field before a charter. A charter is large and changes only with the view, so most batches do not repeat it.
+const NO_CHARTER: u64 = 0;
+const SAME_CHARTER: u64 = 1;
+const CHARTER_FOLLOWS: u64 = 2;
+
+/// `known` is the charter that every start which needs this batch has read in an earlier one.
+pub fn encode(batch: &Batch, known: Option<&Arc<Charter>>, salt: u64, serial: u64) -> Vec<u8> {
     let mut bytes = vec![0; HEADER];
     put_u64s(&mut bytes, [batch.applied, batch.runs.len() as u64]);
     for run in &batch.runs {
         put_u64s(&mut bytes, [run.after.index, run.after.digest]);
         put_bytes(&mut bytes, &run.entries);
     }
-    let Standing { snapshot, promised, last_history, epoch, sets } = &batch.standing;
+    let Standing { snapshot, promised, last_history, epoch, sets, charter } = &batch.standing;
     put_u64s(&mut bytes, [*snapshot, promised.ring, promised.count, *last_history, epoch.ring, epoch.count]);
     put_u64s(&mut bytes, set_fields(sets));
+    match charter {
+        None => put_u64s(&mut bytes, [NO_CHARTER]),
+        Some(charter) if Some(charter) == known => put_u64s(&mut bytes, [SAME_CHARTER]),
+        Some(charter) => {
+            put_u64s(&mut bytes, [CHARTER_FOLLOWS]);
+            charter.put(&mut bytes);
+        }
+    }
+    put_option(&mut bytes, batch.register.as_ref(), Register::put);
 
     let (header, payload) = bytes.split_at_mut(HEADER);
     let numbers = [serial, payload.len() as u64, crc32fast::hash(payload).into()];
@@ -82,15 +101,27 @@ impl<'a> StoredBatch<'a> {
         self.lowest().is_some_and(|lowest| lowest <= index)
     }
 
-    pub fn standing(&self) -> Option<Standing> {
+    /// Its standing and its register. `known` is the charter of the previous batch. `None` if the batch is malformed,
+    /// or refers to a charter that is not known.
+    pub fn standing(&self, known: Option<Arc<Charter>>) -> Option<(Standing, Option<Register>)> {
         let rest = &mut &self.standing[..];
-        Some(Standing {
+        let mut standing = Standing {
             snapshot: take_u64(rest)?,
             promised: Epoch::take(rest)?,
             last_history: take_u64(rest)?,
             epoch: Epoch::take(rest)?,
             sets: take_sets(rest)?,
-        })
+            charter: None,
+        };
+        if rest.is_empty() {
+            return Some((standing, None));
+        }
+        standing.charter = match take_u64(rest)? {
+            NO_CHARTER => None,
+            SAME_CHARTER => Some(known?),
+            _ => Some(Arc::new(Charter::take(rest)?)),
+        };
+        Some((standing, take_option(rest, Register::take)?))
     }
 }
 

@@ -51,8 +51,14 @@ fn initialize(home: &Home, owner: Owner<'_>) -> io::Result<Opened> {
     let names = home.files.list()?;
     let writer = LogWriter::new(home, End::OF_EMPTY_LOG, &names)?;
     identity::write(&*home.files, owner, home.salt)?;
-    let contents =
-        Contents { home: home.clone(), standing: Standing::default(), snapshot: None, leftovers: Vec::new() };
+    let contents = Contents {
+        home: home.clone(),
+        standing: Standing::default(),
+        register: None,
+        snapshot: None,
+        leftovers: Vec::new(),
+        has_copies: aside::has_copies(&names),
+    };
     Ok(Opened { found: Found::Empty, damage: None, contents, writer })
 }
 
@@ -76,7 +82,14 @@ fn open_existing(fresh: &Home, owner: Owner<'_>, names: &[String]) -> io::Result
     *home.catalog.segments() = log.segments;
     let writer = LogWriter::new(&home, end, names)?;
     let found = if snapshot.is_some() { Found::Intact } else { Found::Empty };
-    let contents = Contents { home, standing: log.standing, snapshot, leftovers };
+    let contents = Contents {
+        home,
+        standing: log.standing,
+        register: log.register,
+        snapshot,
+        leftovers,
+        has_copies: aside::has_copies(names),
+    };
     Ok(Opened { found, damage: None, contents, writer })
 }
 

@@ -7,6 +7,7 @@ use super::reading::LogReader;
 use super::{snapshot, Home};
 use crate::replica::model::current::Current;
 use crate::replica::model::log::Log;
+use crate::replica::model::register::Register;
 use crate::replica::model::stored::Snapshot;
 use crate::replica::model::work::{Recovered, Root, Standing};
 use crate::replica::public::StateMachine;
@@ -18,7 +19,9 @@ pub struct Contents {
     pub(super) standing: Standing,
     /// `None` if the directory has no state.
     pub(super) snapshot: Option<Snapshot>,
+    pub(super) register: Option<Register>,
     pub(super) leftovers: Vec<String>,
+    pub(super) has_copies: bool,
 }
 
 impl Contents {
@@ -27,9 +30,18 @@ impl Contents {
     }
 
     pub fn replay<S: StateMachine>(self, current: &mut Current<S>) -> Result<Recovered> {
-        let Contents { home, standing, snapshot, leftovers } = self;
+        let Contents { home, standing, snapshot, register, leftovers, has_copies } = self;
         let last_file = leftovers.iter().filter_map(|name| snapshot::number_of(name)).fold(standing.snapshot, u64::max);
-        let mut recovered = Recovered { limits: home.limits, standing, state: None, logged: 0, last_file, leftovers };
+        let mut recovered = Recovered {
+            limits: home.limits,
+            standing,
+            register,
+            has_copies,
+            state: None,
+            logged: 0,
+            last_file,
+            leftovers,
+        };
         let Some(snapshot) = snapshot else { return Ok(recovered) };
         let root = Root::of(recovered.standing.snapshot, &snapshot);
         let replayed = current.call(|current| replay_stored(&home, snapshot, current, &mut recovered.logged))?;

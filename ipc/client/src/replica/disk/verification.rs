@@ -10,6 +10,7 @@ use super::batch::{self, StoredBatch};
 use super::files::damage;
 use super::segments::{self, Segment, MARK_FILE, MARK_SIZE};
 use super::{snapshot, Home};
+use crate::replica::model::register::Register;
 use crate::replica::model::stored::Snapshot;
 use crate::replica::model::work::Standing;
 
@@ -19,8 +20,11 @@ pub struct VerifiedLog {
     /// obsolete segments can leave some of those behind, with others missing in between.
     pub segments: Vec<Segment>,
     pub next_serial: u64,
-    /// The standing of the last batch.
+    /// The standing and the register of the last batch.
     pub standing: Standing,
+    pub register: Option<Register>,
+    /// Whether that batch has them, and its charter is known.
+    has_standing: bool,
     /// The bytes of the last batch in the last segment, if that batch may never have been synced.
     pub unconfirmed: Option<Range<u64>>,
     /// Whether the last segment has room for a mark.
@@ -37,6 +41,8 @@ impl VerifiedLog {
             segments: Vec::new(),
             next_serial: 1,
             standing: Standing::default(),
+            register: None,
+            has_standing: true,
             unconfirmed: None,
             has_mark: false,
             gap: None,
@@ -53,7 +59,7 @@ impl VerifiedLog {
                 }
             };
             check_origin(home, segment, &bytes)?;
-            let end = log.add_segment(*segment, &segment.batches(home, &bytes))?;
+            let end = log.add_segment(*segment, &segment.batches(home, &bytes));
             synced = synced.max(segments::decode_mark(home, &bytes));
             // A batch is synced before the next one is written.
             if is_last && batch::has_header_after(&bytes[end..], home.salt, log.next_serial) {
@@ -75,23 +81,28 @@ impl VerifiedLog {
     }
 
     /// Takes the `batches` of the next segment, and returns where they end.
-    fn add_segment(&mut self, mut segment: Segment, batches: &[StoredBatch<'_>]) -> io::Result<usize> {
+    fn add_segment(&mut self, mut segment: Segment, batches: &[StoredBatch<'_>]) -> usize {
         let first = batches.first().map_or(segment.first, |batch| batch.serial);
         if first != self.next_serial {
             let reason = format!("batch {} of the log is invalid or missing", first.saturating_sub(1));
             self.restart_at(first.max(1), damage(reason));
         }
         self.unconfirmed = None;
-        let Some(last) = batches.last() else { return Ok(0) };
+        let Some(last) = batches.last() else { return 0 };
         for batch in batches {
             segment.add(batch.end() as u64, batch.lowest());
+            let decoded = batch.standing(self.standing.charter.take());
+            self.has_standing = decoded.is_some();
+            if let Some((standing, register)) = decoded {
+                self.standing = standing;
+                self.register = register;
+            }
         }
-        self.standing = last.standing().ok_or_else(|| damage(format!("{} has no standing", segment.name())))?;
         self.unconfirmed = Some(last.offset as u64..segment.size);
         self.has_mark = batches[0].offset >= MARK_SIZE;
         self.next_serial = last.serial.saturating_add(1);
         self.segments.push(segment);
-        Ok(last.end())
+        last.end()
     }
 
     /// Forgets the batches so far, because the one before `serial` cannot be used.
@@ -106,6 +117,9 @@ impl VerifiedLog {
     /// directory.
     pub fn find_state(&mut self, home: &Home, names: &[String]) -> io::Result<Option<Snapshot>> {
         let gap = self.gap.take();
+        if !self.has_standing {
+            return Err(gap.unwrap_or_else(|| damage("the last batch of the log is malformed".to_owned())));
+        }
         if self.standing.snapshot == 0 {
             // Without any batch after a gap, nothing says that the directory had no state.
             return match gap {

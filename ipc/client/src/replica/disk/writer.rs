@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::files::File;
 use super::segments::{self, Segment, MARK_FILE, MARK_SIZE};
 use super::{aside, batch, identity, snapshot, Home};
+use crate::replica::model::charter::Charter;
 use crate::replica::model::work::Batch;
 
 /// The file is extended with zeros in steps of this part of a segment. A sync is much faster if the write has not
@@ -41,6 +42,8 @@ pub struct LogWriter {
     tail: Option<Tail>,
     next_serial: u64,
     snapshot: Option<(u64, u64)>,
+    /// The charter of the last batch that this writer has written.
+    charter: Option<Arc<Charter>>,
     mark_file: Arc<dyn File>,
 }
 
@@ -59,7 +62,7 @@ impl LogWriter {
         let mark_file = if has_mark_file { home.files.open(MARK_FILE)? } else { home.files.create(MARK_FILE)? };
         mark_file.truncate(MARK_SIZE as u64)?;
         let End { next_serial, snapshot, .. } = end;
-        let writer = LogWriter { home: home.clone(), tail, next_serial, snapshot, mark_file };
+        let writer = LogWriter { home: home.clone(), tail, next_serial, snapshot, charter: None, mark_file };
         writer.sync_mark_file()?;
         home.files.sync()?;
         Ok(writer)
@@ -78,7 +81,7 @@ impl LogWriter {
             None => self.begin_segment()?,
         };
         let is_first = tail.size == 0;
-        self.write(&mut tail, batch::encode(batch, self.home.salt, self.next_serial))?;
+        self.write(&mut tail, batch::encode(batch, self.known_charter(batch), self.home.salt, self.next_serial))?;
         tail.file.sync()?;
         // The sync of the next batch makes this mark permanent.
         tail.file.write(0, &segments::encode_mark(&self.home, self.next_serial))?;
@@ -89,6 +92,7 @@ impl LogWriter {
         }
 
         self.snapshot = batch.snapshot_index.map(|index| (batch.standing.snapshot, index));
+        self.charter.clone_from(&batch.standing.charter);
         let mut segments = self.home.catalog.segments();
         if is_first {
             segments.push(Segment::new(self.next_serial - 1));
@@ -98,6 +102,17 @@ impl LogWriter {
             self.tail = Some(tail);
         }
         Ok(take_obsolete(&mut segments, batch))
+    }
+
+    /// The charter that this batch need not repeat. A start needs the batches from the last one that reaches back to
+    /// the snapshot. That one has the charter, or else the later one that first names the snapshot.
+    fn known_charter(&self, batch: &Batch) -> Option<&Arc<Charter>> {
+        let (number, index) = self.snapshot?;
+        let reaches_back = batch.lowest().is_some_and(|lowest| lowest <= index);
+        if number != batch.standing.snapshot || reaches_back {
+            return None;
+        }
+        self.charter.as_ref()
     }
 
     fn begin_segment(&self) -> io::Result<Tail> {

@@ -5,10 +5,10 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 
 use super::log::{Content, Entry};
 use super::stored::{Sequel, Snapshot};
-use crate::replica::public::{StateMachine, Update, Version};
+use crate::replica::public::{Stamp, StateMachine, Update, Version};
 use crate::{Error, Result};
 
-const PANICKED: Error = Error::Stopped("its state has panicked");
+pub const PANICKED: Error = Error::Stopped("its state has panicked");
 
 /// How a call has ended.
 pub enum Outcome<O> {
@@ -27,11 +27,13 @@ pub struct Current<S> {
     pub(crate) changes: u64,
     /// Why the state matches no version: one of its methods has panicked halfway, or it has loaded damaged bytes.
     failure: Option<Error>,
+    /// The entry that the state is applying, or at which it has panicked.
+    pub(crate) applying: Option<Stamp>,
 }
 
 impl<S> Current<S> {
     pub fn new(state: S, version: Version) -> Current<S> {
-        Current { state, version, restores: 0, changes: 0, failure: None }
+        Current { state, version, restores: 0, changes: 0, failure: None, applying: None }
     }
 
     /// Runs code that calls methods of the state. Fails if the state is no longer intact, and the replica must then
@@ -98,7 +100,8 @@ impl<S: StateMachine> Current<S> {
     /// Applies the entry that leads to `version`, and returns the outcome if a call has submitted that entry. The
     /// caller sets `self.version` after the last of its entries.
     pub fn apply(&mut self, entry: &Entry, version: &Version) -> Option<Outcome<S::Output>> {
-        match &entry.content {
+        self.applying = Some(version.stamp());
+        let outcome = match &entry.content {
             Content::Update { sender, data } => {
                 self.changes += 1;
                 Some(Outcome::Applied(self.state.execute(Update::new(data, *sender, version.stamp()))))
@@ -109,6 +112,8 @@ impl<S: StateMachine> Current<S> {
                 self.state.set_members(&roster.members, version.stamp());
                 None
             }
-        }
+        };
+        self.applying = None;
+        outcome
     }
 }

@@ -4,11 +4,13 @@
 //! `work`. Both keep entries in a `log`, and call the application's state through `current`.
 
 pub mod backoff;
+pub mod charter;
 pub mod current;
 pub mod image;
 pub mod jobs;
 pub mod log;
 pub mod nodes;
+pub mod register;
 pub mod report;
 pub mod stored;
 pub mod wire;

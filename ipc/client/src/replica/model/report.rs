@@ -3,8 +3,11 @@
 //! `protocol` explains views and ranks, and `version` explains histories and epochs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use super::charter::Charter;
 use super::nodes::NodeSets;
+use super::register::Register;
 use crate::replica::public::{Epoch, Position, ReplicaId, Version};
 use crate::Member;
 
@@ -52,6 +55,23 @@ pub struct Report {
     pub has_directory: bool,
     /// The absent nodes for which its application has stopped waiting, if it has.
     pub waived: Option<BTreeSet<u32>>,
+    /// `None` if the sender is of release 0.7.0.
+    pub account: Option<Account>,
+}
+
+/// The part of a report that release 0.7.0 lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Account {
+    /// The version of the applied state.
+    pub applied: Version,
+    /// The charter of the log at the report's rank.
+    pub charter: Option<Arc<Charter>>,
+    /// `None` until the sender has been in a view with a charter.
+    pub register: Option<Register>,
+    /// Whether the log comes from a view in which the sender did not speak for its node.
+    pub is_bystander: bool,
+    /// Whether its directory has files that were set aside.
+    pub has_copies: bool,
 }
 
 /// The highest numbers in some reports. A view derives its epoch and any new history id from them.
@@ -78,6 +98,69 @@ impl Report {
     /// Whether its sender's own initial state counts, and is still its state. That version's digest is the incarnation.
     pub fn offers_initial_state(&self) -> bool {
         self.version.is_initial_state() && self.version.position.digest == self.incarnation
+    }
+
+    pub fn charter(&self) -> Option<&Arc<Charter>> {
+        self.account.as_ref()?.charter.as_ref()
+    }
+
+    pub fn register(&self) -> Option<&Register> {
+        self.account.as_ref()?.register.as_ref()
+    }
+
+    /// Whether its sender has been in a view with a charter.
+    pub fn is_chartered(&self) -> bool {
+        self.charter().is_some() || self.register().is_some()
+    }
+
+    /// The lineage of its log, or else of its last view. An initial state has none.
+    pub fn lineage(&self) -> Option<u64> {
+        if let Some(charter) = self.charter() {
+            return Some(charter.lineage());
+        }
+        self.version.origin().or(self.register().map(Register::lineage))
+    }
+
+    /// Whether its log has an update that a group has made or taken over.
+    pub fn has_data(&self) -> bool {
+        self.version.origin().is_some()
+    }
+
+    pub fn applied(&self) -> &Version {
+        self.account.as_ref().map_or(&self.version, |account| &account.applied)
+    }
+
+    /// **Rule 8: nothing applied is dropped without a report.** Whether this log is certain to have all updates of
+    /// `version`, which is a point in the log of `other`.
+    pub fn has_updates_of(&self, other: &Report, version: &Version) -> bool {
+        let last = version.last_update();
+        if let (Some(own), Some(theirs)) = (self.charter(), other.charter()) {
+            if let Some(shared) = own.shared_until(theirs) {
+                return last <= shared.min(self.rank.position.index);
+            }
+        }
+        // Without a shared view, two logs of views can agree only on what precedes their charters. A saved state has no
+        // trail, so its version must be believed.
+        let is_saved = |report: &Report| report.charter().is_none() && !report.rank.is_live();
+        let mut charters = self.charter().into_iter().chain(other.charter());
+        if !is_saved(self) && !is_saved(other) && charters.any(|charter| charter.since().position <= last) {
+            return false;
+        }
+        self.version.includes(version) || !version.has_known_history() && last <= self.rank.position.index
+    }
+
+    /// Makes it the report of a replica without a state, whose log no view continues and which vouches for nothing.
+    pub fn withdraw_log(&mut self) {
+        self.last_history = self.last_history.max(self.version.history());
+        self.rank = Rank { epoch: Epoch::default(), position: Position::default() };
+        self.version = Version::at(Position::default());
+        self.witnessed = None;
+        self.log_sets = NodeSets::default();
+        if let Some(account) = &mut self.account {
+            account.applied = self.version.clone();
+            account.charter = None;
+            account.register = None;
+        }
     }
 
     pub fn highest(&self) -> Highest {

@@ -2,13 +2,24 @@
 //!
 //! Replicas of all releases ignore any bytes after the fields that they know, so extensions are appended.
 
+use std::sync::Arc;
+
+use super::charter::Charter;
 use super::nodes::{id_fields, set_fields, take_ids, take_sets};
-use super::report::{Highest, Rank, Report};
-use crate::replica::fields::{put_u64s, take_u64};
+use super::register::Register;
+use super::report::{Account, Highest, Rank, Report};
+use crate::replica::fields::{put_option, put_u64s, take_option, take_u64};
 use crate::replica::public::{Epoch, Position, Version};
 use crate::Member;
 
-const VERSION: u8 = 1;
+/// The version byte, which decides who reads a message. Both versions have the same types and fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audience {
+    All = 1,
+    /// Release 0.7.0 ignores the message, so it cannot count it in a view that it has formed by other rules.
+    Chartered = 2,
+}
+
 /// Bytes in front of an update.
 pub const UPDATE_HEADER: usize = 10;
 /// Stands for `Report::witnessed == None`. No log reaches this rank.
@@ -38,7 +49,7 @@ pub enum Frame<'a> {
     ///
     /// A rank is the ring number and count of its epoch, its index and its digest. A list of nodes is their number and
     /// their ids. The log's sets are their number, and the size and the named nodes of each. The waiver is 1 or 0, and
-    /// a list of nodes.
+    /// a list of nodes. The `Account` follows with its fields in their order, unless the sender is of release 0.7.0.
     ///
     /// A type 1 that ends early is reserved: it marks a replica of release 0.6.0 or earlier (see `older_report`).
     Report(Box<Report>),
@@ -87,14 +98,14 @@ impl Need {
 }
 
 impl<'a> Frame<'a> {
-    pub fn encode(&self, out: &mut Vec<u8>) {
+    pub fn encode(&self, audience: Audience, out: &mut Vec<u8>) {
         let mut put = |kind: u8, fields: &[u64], rest: &[u8]| {
-            out.extend([VERSION, kind]);
+            out.extend([audience as u8, kind]);
             put_u64s(out, fields.iter().copied());
             out.extend_from_slice(rest);
         };
         match *self {
-            Frame::Report(ref report) => put(1, &report_fields(report), &[]),
+            Frame::Report(ref report) => put(1, &report_fields(report), &account_bytes(report.account.as_ref())),
             Frame::Entry { id, update: Some(update) } => put(2, &[id], update),
             Frame::Entry { id, update: None } => put(3, &[id], &[]),
             Frame::Ack(index) => put(4, &[index], &[]),
@@ -119,7 +130,7 @@ impl<'a> Frame<'a> {
 
     /// `None` if the version or the type is unknown, or a required field is missing.
     pub fn decode(bytes: &'a [u8]) -> Option<Frame<'a>> {
-        let ([VERSION, kind], mut rest) = bytes.split_first_chunk()? else { return None };
+        let ([1 | 2, kind], mut rest) = bytes.split_first_chunk()? else { return None };
         let mut field = || take_u64(&mut rest);
         Some(match kind {
             1 => Frame::Report(Box::new(take_report(&mut rest)?)),
@@ -189,13 +200,34 @@ fn take_report(bytes: &mut &[u8]) -> Option<Report> {
                 None
             }
         },
+        account: if bytes.is_empty() { None } else { Some(take_account(bytes)?) },
+    })
+}
+
+fn account_bytes(account: Option<&Account>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let Some(account) = account else { return bytes };
+    put_u64s(&mut bytes, account.applied.fields());
+    put_option(&mut bytes, account.charter.as_deref(), Charter::put);
+    put_option(&mut bytes, account.register.as_ref(), Register::put);
+    put_u64s(&mut bytes, [account.is_bystander.into(), account.has_copies.into()]);
+    bytes
+}
+
+fn take_account(bytes: &mut &[u8]) -> Option<Account> {
+    Some(Account {
+        applied: Version::take(bytes)?,
+        charter: take_option(bytes, Charter::take)?.map(Arc::new),
+        register: take_option(bytes, Register::take)?,
+        is_bystander: take_u64(bytes)? != 0,
+        has_copies: take_u64(bytes)? != 0,
     })
 }
 
 /// Recognizes the report of a replica of release 0.6.0 or earlier in bytes that are no `Frame`, and returns the highest
 /// numbers in it. Such a report is a prefix of the current one, and reaches at least to the end of the rank.
 pub fn older_report(bytes: &[u8]) -> Option<Highest> {
-    let mut rest = bytes.strip_prefix(&[VERSION, 1])?;
+    let mut rest = bytes.strip_prefix(&[Audience::All as u8, 1])?;
     let _nodes = take_u64(&mut rest)?;
     let rank = take_rank(&mut rest)?;
     let of_rank = Highest { epoch: rank.epoch, history: 0 };

@@ -5,13 +5,15 @@
 
 use std::sync::Arc;
 
+use super::charter::Charter;
 use super::image;
 use super::log::Log;
 use super::nodes::NodeSets;
+use super::register::Register;
 use super::stored::Snapshot;
 use crate::replica::public::{Epoch, Position, Stamp, Version};
 
-/// What a replica must remember besides its entries. Every batch has all of it, so only the last one counts.
+/// What a replica must remember besides its entries. Only that of the last batch counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     /// The number of the snapshot file from which the log continues; 0 if the directory has no state yet.
@@ -22,6 +24,7 @@ pub struct Standing {
     /// The view that has written the log. It has the default value if the log counts only as a saved copy.
     pub epoch: Epoch,
     pub sets: NodeSets,
+    pub charter: Option<Arc<Charter>>,
 }
 
 /// Entries that replace whatever the log has after a position.
@@ -38,6 +41,8 @@ pub struct Batch {
     pub applied: u64,
     pub runs: Vec<Run<Vec<u8>>>,
     pub standing: Standing,
+    /// It changes with every acknowledgement, but makes no batch due.
+    pub register: Option<Register>,
     /// The index of the standing's snapshot. This field and the next ones are not stored.
     pub snapshot_index: Option<u64>,
     /// How many bytes of the log are to be kept for other replicas, even if the snapshot covers them.
@@ -189,6 +194,9 @@ pub struct Limits {
 pub struct Recovered {
     pub limits: Limits,
     pub standing: Standing,
+    pub register: Option<Register>,
+    /// Whether the directory has files that were set aside.
+    pub has_copies: bool,
     /// The snapshot, and the entries that are not known to be committed. `None` if the directory has no state.
     pub state: Option<(Root, Log)>,
     /// The bytes of the log after the snapshot.

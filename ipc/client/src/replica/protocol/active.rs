@@ -72,7 +72,7 @@ impl Active {
     pub fn on_frame(&mut self, sender: Member, frame: Frame<'_>, ledger: &mut Ledger, now: Instant) -> Result<()> {
         let Some(&author) = self.view.participants().get(&sender) else { return Ok(()) };
         // A member sends its promise first, so any frame of the view proves that promise.
-        self.tally.on_promise(sender);
+        self.on_promise(sender, ledger);
         match frame {
             Frame::Entry { id, update } => self.on_entry(Entry::new(id, author, update), ledger),
             Frame::Ack(index) => self.on_ack(sender, index, ledger)?,
@@ -129,6 +129,9 @@ impl Active {
             return Err(Error::Stopped("it has missed an update"));
         }
         self.tally.on_ack(sender, index);
+        if self.view.counts(sender) {
+            ledger.on_reached(sender.node, &self.view, index);
+        }
         self.count_own_log(ledger);
         if self.held_by_all().is_some() {
             self.donation.cancel(ledger.jobs());
@@ -241,6 +244,21 @@ impl Active {
             self.must_promise = !is_sent;
         }
         Ok(!self.must_promise)
+    }
+
+    /// Once the view is established, all later ones have higher epochs. A speaker that lacks its node's log then
+    /// supersedes the directory that has it.
+    fn on_promise(&mut self, sender: Member, ledger: &mut Ledger) {
+        if self.tally.is_established() {
+            return;
+        }
+        self.tally.on_promise(sender);
+        let Some(durable) = self.view.durable() else { return };
+        if self.tally.is_established() {
+            for node in durable.speakers().successors() {
+                ledger.on_reached(node, &self.view, 0);
+            }
+        }
     }
 
     /// **Rule 3: use an epoch only when a majority has promised it.** Whether the ledger may take the view's log, and

@@ -13,12 +13,13 @@ use std::time::{Duration, Instant};
 use super::cluster::Cluster;
 use super::forming::{Forming, REPORT_TIMEOUT};
 use super::ledger::Ledger;
+use super::lineage::{self, Rules};
 use super::older::OlderMembers;
 use super::reporter::Reporter;
 use super::view::{View, HISTORY_SPREAD};
-use super::Offer;
-use crate::replica::model::report::{Highest, Report};
-use crate::replica::model::wire::Frame;
+use super::Outlet;
+use crate::replica::model::report::{Highest, Report, Reports};
+use crate::replica::model::wire::{Audience, Frame};
 use crate::replica::public::Wait;
 use crate::{Error, Member, Result};
 
@@ -31,6 +32,8 @@ pub enum Transition {
     /// The view has ended, and the replica has used up the numbers of a view that it refuses (see `older`).
     Refuse,
     Enter(Box<View>),
+    /// The replica's directory does not belong to the group.
+    Stop(Error),
 }
 
 enum Stage {
@@ -147,7 +150,12 @@ impl ViewChange {
         if reports.len() != self.cluster.members.len() {
             return Transition::Stay;
         }
+        if let Some(error) = self.refusal(reports) {
+            return Transition::Stop(error);
+        }
         match View::form(reports, &self.cluster) {
+            // Release 0.7.0 has not read the report of a refused member, and waits for it (see `lineage`).
+            Ok(view) if view.is_partial() => Transition::Stay,
             Ok(view) => self.enter(view),
             Err(wait) => {
                 // A waiver that has had no effect must not end a later wait.
@@ -160,11 +168,18 @@ impl ViewChange {
         }
     }
 
+    fn refusal(&self, reports: &Reports) -> Option<Error> {
+        lineage::admit(reports, &self.cluster).ok()?.refused.remove(&self.me)
+    }
+
     /// Handles a proposal to form the view without the silent members. Several members may send one for the same view,
     /// so it may arrive after the view has formed.
     pub fn on_close(&mut self) -> Transition {
         let view = match &self.stage {
-            Stage::Collecting(forming) => View::form(forming.reports(), &self.cluster).ok(),
+            Stage::Collecting(forming) => match self.refusal(forming.reports()) {
+                Some(error) => return Transition::Stop(error),
+                None => View::form(forming.reports(), &self.cluster).ok(),
+            },
             Stage::Blocked(_) => None,
             Stage::Outside | Stage::Refusing | Stage::Partial | Stage::Whole => return Transition::Stay,
         };
@@ -207,12 +222,12 @@ impl ViewChange {
     }
 
     /// Sends whichever of a `Restart`, this replica's report and a `Close` is due.
-    pub fn send(&mut self, reporter: &Reporter, ledger: &Ledger, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
+    pub fn send(&mut self, reporter: &Reporter, ledger: &Ledger, offer: &mut Outlet<'_>, now: Instant) -> Result<()> {
         if !self.older.is_empty() {
             return Ok(());
         }
         if self.restart_is_due {
-            let is_sent = offer(Frame::Restart)?;
+            let is_sent = offer(Audience::All, Frame::Restart)?;
             self.restart_is_due = !is_sent;
         }
         // The number of nodes is not known before the first ring event.
@@ -225,14 +240,15 @@ impl ViewChange {
                 if !forming.must_close(&self.cluster, now) {
                     return Ok(());
                 }
-                let is_sent = offer(Frame::Close)?;
+                let is_sent = offer(close_audience(forming.reports(), &self.cluster), Frame::Close)?;
                 if is_sent {
                     forming.mark_closed();
                 }
             }
             Stage::Collecting(_) | Stage::Outside if can_report => {
                 let report = reporter.report(ledger, &self.cluster);
-                self.report_in_flight = offer(Frame::Report(Box::new(report)))?;
+                let audience = if report.is_chartered() { Audience::Chartered } else { Audience::All };
+                self.report_in_flight = offer(audience, Frame::Report(Box::new(report)))?;
             }
             _ => {}
         }
@@ -264,5 +280,14 @@ impl ViewChange {
             Stage::Refusing if !self.older.is_empty() => Wait::OlderReplicas(self.older.to_vec()),
             Stage::Refusing | Stage::Partial | Stage::Whole => Wait::Daemon,
         }
+    }
+}
+
+/// A member of release 0.7.0 would answer the closing of a view that it cannot form with a new report, which would end
+/// that view again.
+fn close_audience(reports: &Reports, cluster: &Cluster) -> Audience {
+    match lineage::admit(reports, cluster) {
+        Ok(admission) if admission.rules == Rules::Chartered => Audience::Chartered,
+        _ => Audience::All,
     }
 }

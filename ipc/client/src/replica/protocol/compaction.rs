@@ -9,8 +9,9 @@ use crate::replica::model::backoff::Backoff;
 use crate::replica::model::work::{Batch, Limits, Root};
 use crate::replica::public::Position;
 
-/// What a batch needs besides its entries, roughly. It makes a log of tiny batches reach its compaction.
-const BATCH_OVERHEAD: u64 = 160;
+/// What a batch needs besides its entries, and in addition for each node. A log of tiny batches is mostly that.
+const BATCH_OVERHEAD: u64 = 190;
+const NODE_OVERHEAD: u64 = 48;
 
 /// A snapshot that is being written or synced.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +62,8 @@ impl Compaction {
 
     pub fn on_batch(&mut self, batch: &Batch) {
         let size: usize = batch.runs.iter().map(|run| run.entries.len()).sum();
-        self.logged += size as u64 + BATCH_OVERHEAD;
+        let nodes = batch.standing.sets.last().map_or(0, |set| set.named().len() as u64);
+        self.logged += size as u64 + BATCH_OVERHEAD + NODE_OVERHEAD * nodes;
     }
 
     /// How many bytes of the log are kept for replicas that have missed them. More would be slower than a snapshot.

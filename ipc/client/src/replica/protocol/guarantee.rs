@@ -11,7 +11,6 @@ use super::cluster::Cluster;
 use crate::replica::model::nodes::{NodeSet, NodeSets, SETS_MAX};
 use crate::replica::model::report::{Report, Reports};
 use crate::replica::public::Wait;
-use crate::Member;
 
 /// The terms on which a view forms.
 #[derive(Debug)]
@@ -19,24 +18,26 @@ pub struct Terms {
     pub is_guaranteed: bool,
     /// The number of nodes that have no replica in the view, and may have a newer log than its base.
     pub absent: u64,
+    /// Whether a majority of the nodes under which the base was written takes part.
+    pub is_inherited: bool,
+    /// Whether every configured node takes part.
+    pub is_complete: bool,
     /// The sets of a log that ends at the base.
     pub base_sets: NodeSets,
     /// The sets that must each commit the view's first entry. The last one is the configured set.
     pub sets: NodeSets,
 }
 
-/// The nodes that have reported. A node with a silent member is not among them, because that member may represent the
-/// node in the next view.
-struct Attendance {
+/// The nodes that take part.
+pub struct Attendance {
     present: BTreeSet<u32>,
     /// The present nodes with a member that `vouches`.
     vouching: BTreeSet<u32>,
 }
 
 /// The terms of a view that continues the log of the report `best`, or what the view must wait for.
-pub fn decide(reports: &Reports, best: &Report, cluster: &Cluster) -> Result<Terms, Wait> {
+pub fn decide(reports: &Reports, best: &Report, attendance: &Attendance, cluster: &Cluster) -> Result<Terms, Wait> {
     let silent = cluster.silent(reports);
-    let attendance = Attendance::of(reports, best, &silent);
     let configured = configured_set(reports, best, cluster);
     let present = attendance.present.len() as u64;
     let nodes = configured.size();
@@ -54,6 +55,9 @@ pub fn decide(reports: &Reports, best: &Report, cluster: &Cluster) -> Result<Ter
         return Err(Wait::Replicas(silent));
     }
     if !is_majority {
+        if reports.keys().any(|member| !attendance.present.contains(&member.node)) {
+            return Err(Wait::MoreDirectories { present, nodes });
+        }
         return Err(Wait::MoreReplicas { present, nodes });
     }
     if best.version.is_initial_state() {
@@ -73,12 +77,20 @@ pub fn decide(reports: &Reports, best: &Report, cluster: &Cluster) -> Result<Ter
         }
     }
     let absent = joint.iter().map(|set| set.absent(&attendance.present)).fold(0, u64::max);
+    let is_inherited = earlier.iter().all(|set| set.is_majority(set.count(&attendance.present)));
     let sets = if is_guaranteed { joint } else { NodeSets::from([configured]) };
-    Ok(Terms { is_guaranteed, absent, base_sets, sets })
+    Ok(Terms { is_guaranteed, absent, is_inherited, is_complete: present >= nodes, base_sets, sets })
 }
 
 impl Attendance {
-    fn of(reports: &Reports, best: &Report, silent: &[Member]) -> Attendance {
+    pub fn new(present: BTreeSet<u32>, vouching: BTreeSet<u32>) -> Attendance {
+        Attendance { present, vouching }
+    }
+
+    /// The attendance in a group without a charter, where every member counts. A node with a silent member is absent,
+    /// because that member may represent the node in the next view.
+    pub fn of(reports: &Reports, best: &Report, cluster: &Cluster) -> Attendance {
+        let silent = cluster.silent(reports);
         let mut attendance = Attendance { present: BTreeSet::new(), vouching: BTreeSet::new() };
         for (member, report) in reports {
             if silent.iter().any(|other| other.node == member.node) {
@@ -113,22 +125,24 @@ impl Attendance {
 
 /// Whether the log of `best` is certain to have every committed entry that the node of `other` has acknowledged.
 fn vouches(other: &Report, best: &Report) -> bool {
-    if other.rank.is_live() {
-        return true;
-    }
+    other.rank.is_live() || has_witnessed(other, best)
+}
+
+/// Whether the log of `best` is as late as the base of the last view of `other`.
+pub fn has_witnessed(other: &Report, best: &Report) -> bool {
     let Some(witnessed) = other.witnessed else { return false };
     witnessed.key() <= best.rank.key() && other.last_history <= best.version.history()
 }
 
 /// Whether an application has stopped waiting for these nodes.
-fn is_waived(reports: &Reports, absent: &BTreeSet<u32>) -> bool {
+pub fn is_waived(reports: &Reports, absent: &BTreeSet<u32>) -> bool {
     let mut waivers = reports.values().filter_map(|report| report.waived.as_ref());
     waivers.any(|waived| absent.is_subset(waived))
 }
 
 /// The set that the view is to have. While a reload has reached only some members, it has the nodes of all their
 /// configurations.
-fn configured_set(reports: &Reports, best: &Report, cluster: &Cluster) -> NodeSet {
+pub fn configured_set(reports: &Reports, best: &Report, cluster: &Cluster) -> NodeSet {
     let size = reports.values().map(|report| report.nodes).fold(0, u64::max);
     let members = BTreeSet::from_iter(cluster.members.iter().map(|member| member.node));
     let listed = reports.values().flat_map(|report| &report.listed);

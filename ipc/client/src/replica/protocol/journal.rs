@@ -3,9 +3,11 @@
 //! One batch is written at a time. The entries that arrive meanwhile form the next one, so more updates share a sync as
 //! the load rises.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::compaction::Compaction;
+use crate::replica::model::charter::Charter;
 use crate::replica::model::image;
 use crate::replica::model::log::{Entry, Log};
 use crate::replica::model::nodes::NodeSets;
@@ -96,7 +98,8 @@ impl Journal {
         self.end = self.end.after(entry.id);
     }
 
-    /// The next batch, if one is to be written now. The state has applied the log up to index `applied`.
+    /// The next batch, if one is to be written now. The state has applied the log up to index `applied`. The caller
+    /// adds the register.
     pub fn take_batch(
         &mut self,
         applied: u64,
@@ -118,6 +121,7 @@ impl Journal {
             applied,
             runs: std::mem::take(&mut self.runs),
             standing: self.standing.clone(),
+            register: None,
             snapshot_index: root.map(|root| root.position.index),
             retained: compaction.retained(),
             overruled: self.overruled.take(),
@@ -197,6 +201,10 @@ impl Journal {
     pub fn set_rank(&mut self, epoch: Epoch, sets: NodeSets) {
         self.standing.epoch = epoch;
         self.standing.sets = sets;
+    }
+
+    pub fn set_charter(&mut self, charter: Option<Arc<Charter>>) {
+        self.standing.charter = charter;
     }
 
     /// Whether the directory has a log, or will have one with the next batch.

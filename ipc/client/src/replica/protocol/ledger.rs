@@ -4,25 +4,34 @@
 //! what counts as held; `disk` does the I/O. Rules 1, 4 and 5 of `docs/internals/REPLICATION.md` are here.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Instant;
 
 use super::compaction::Compaction;
 use super::journal::{Journal, Urgency};
 use super::tally::Tally;
 use super::view::View;
+use crate::replica::model::charter::Charter;
 use crate::replica::model::jobs::Jobs;
 use crate::replica::model::log::{Entry, Log};
 use crate::replica::model::nodes::NodeSets;
-use crate::replica::model::report::Rank;
+use crate::replica::model::register::{Reached, Register};
+use crate::replica::model::report::{Account, Rank};
 use crate::replica::model::work::{Batch, Done, ExportPlan, Job, Recovered, Root};
 use crate::replica::public::{Epoch, Position, Version};
+use crate::Member;
 
 pub struct Ledger {
+    me: Member,
     /// The log starts at the applied state, and includes `rank.position`.
     log: Log,
     rank: Rank,
-    /// The sets of the log at that position.
+    /// The sets and the charter of the log at that position.
     sets: NodeSets,
+    charter: Option<Arc<Charter>>,
+    /// Whether the log comes from a view in which this replica did not count.
+    is_bystander: bool,
+    register: Option<Register>,
     /// Whether the current view lacks updates that this replica has applied.
     is_overruled: bool,
     directory: Option<Directory>,
@@ -34,14 +43,26 @@ struct Directory {
     /// Knows the *root*, the snapshot from which that log continues, and when to write a new one.
     compaction: Compaction,
     jobs: Jobs,
+    /// Whether it has files that were set aside.
+    has_copies: bool,
 }
 
 impl Ledger {
     /// The ledger of an initial or saved state. A saved state may lack entries that its node acknowledged after saving
     /// it, so it ranks like an initial state.
-    pub fn new(version: Version) -> Ledger {
+    pub fn new(me: Member, version: Version) -> Ledger {
         let rank = Rank { epoch: Epoch::default(), position: version.position };
-        Ledger { log: Log::new(version), rank, sets: NodeSets::default(), is_overruled: false, directory: None }
+        Ledger {
+            me,
+            log: Log::new(version),
+            rank,
+            sets: NodeSets::default(),
+            charter: None,
+            is_bystander: false,
+            register: None,
+            is_overruled: false,
+            directory: None,
+        }
     }
 
     /// Appends an entry of the view whose log it has adopted. With a directory, the entry also joins the next batch.
@@ -56,7 +77,8 @@ impl Ledger {
     pub fn take_batch(&mut self, urgency: Urgency, now: Instant) -> Option<Batch> {
         let applied = self.log.start().position.index;
         let Directory { journal, compaction, .. } = self.directory.as_mut()?;
-        let batch = journal.take_batch(applied, compaction, urgency, now)?;
+        let mut batch = journal.take_batch(applied, compaction, urgency, now)?;
+        batch.register.clone_from(&self.register);
         compaction.on_batch(&batch);
         Some(batch)
     }
@@ -96,12 +118,12 @@ impl Ledger {
 
     /// Sets the rank of the view's log. In memory, that is the view's highest acknowledged position, or else the view's
     /// base. With a directory it is the end of the log, because such a log has no gap. The next batch records
-    /// the view's epoch as that of the log, if every participant has a directory and a node of its own.
+    /// the view's epoch as that of the log, if the view is durable and this replica counts in it.
     pub fn update_rank(&mut self, view: &View, tally: &Tally) {
         let mut position = tally.acknowledged().and_then(|index| self.log.position(index));
         if let Some(Directory { journal, .. }) = &mut self.directory {
             position = Some(self.log.end());
-            if view.is_durable() {
+            if view.is_durable() && !self.is_bystander {
                 journal.set_rank(view.epoch(), tally.sets().clone());
             } else {
                 journal.set_rank(Epoch::default(), NodeSets::default());
@@ -111,10 +133,12 @@ impl Ledger {
             Some(position) => {
                 self.rank = Rank { epoch: view.epoch(), position };
                 self.sets = tally.sets().clone();
+                self.charter = view.durable().map(|durable| Arc::clone(durable.charter()));
             }
             None => {
                 self.rank = view.base();
                 self.sets = view.base_sets().clone();
+                self.charter = view.base_charter().cloned();
             }
         }
     }
@@ -131,9 +155,27 @@ impl Ledger {
         }
     }
 
-    /// Says whether the view that begins lacks updates that this replica has applied.
-    pub fn set_overruled(&mut self, is_overruled: bool) {
+    /// Takes what the members of a view that begins know, and whether it lacks updates that this replica has applied.
+    pub fn enter(&mut self, view: &View, is_overruled: bool) {
         self.is_overruled = is_overruled;
+        self.register = view.durable().map(|durable| durable.register().clone());
+    }
+
+    /// Records that the directory of a node has this view's log up to an index. With 0, it is yet to get that log.
+    pub fn on_reached(&mut self, node: u32, view: &View, index: u64) {
+        if let Some(register) = &mut self.register {
+            register.raise(node, Reached { history: view.history(), epoch: view.epoch(), index });
+        }
+    }
+
+    pub fn account(&self) -> Account {
+        Account {
+            applied: self.log.start().clone(),
+            charter: self.charter.clone(),
+            register: self.register.clone(),
+            is_bystander: self.is_bystander,
+            has_copies: self.directory.as_ref().is_some_and(|directory| directory.has_copies),
+        }
     }
 
     /// Continues its own log, from the base of the view, with the view's `entries`.
@@ -150,10 +192,13 @@ impl Ledger {
     /// the snapshot, has the entries and raises the epoch together.
     pub fn replace_log(&mut self, view: &View, tally: &Tally, log: Log, received: Option<Root>) {
         let replaced = std::mem::replace(&mut self.log, log);
-        if let Some(Directory { journal, compaction, jobs }) = &mut self.directory {
+        self.is_bystander = !view.counts(self.me);
+        if let Some(Directory { journal, compaction, jobs, has_copies }) = &mut self.directory {
             if self.is_overruled && journal.has_log() {
                 journal.set_aside(replaced.start().stamp());
+                *has_copies = true;
             }
+            journal.set_charter(view.durable().map(|durable| Arc::clone(durable.charter())));
             if let Some(root) = received {
                 jobs.keep(root.file);
                 compaction.replace(root);
@@ -171,7 +216,7 @@ impl Ledger {
 
     /// Continues from the contents of a directory. One that was empty or damaged has no state (see `disk::opening`).
     pub fn recover(&mut self, recovered: Recovered, now: Instant) {
-        let Recovered { limits, standing, state, logged, last_file, leftovers } = recovered;
+        let Recovered { limits, standing, register, has_copies, state, logged, last_file, leftovers } = recovered;
         let mut root = None;
         if let Some((stored_root, mut log)) = state {
             // A saved copy has only committed entries. A longer one could outrank the replicas that have kept running.
@@ -181,8 +226,10 @@ impl Ledger {
             root = Some(stored_root);
             self.rank = Rank { epoch: standing.epoch, position: log.end() };
             self.sets = standing.sets.clone();
+            self.charter.clone_from(&standing.charter);
             self.log = log;
         }
+        self.register = register;
         let mut jobs = Jobs::new(last_file);
         if !leftovers.is_empty() {
             jobs.push(Job::Remove(leftovers));
@@ -190,6 +237,7 @@ impl Ledger {
         self.directory = Some(Directory {
             compaction: Compaction::new(limits, root, logged),
             jobs,
+            has_copies,
             journal: Journal::new(standing, self.log.start().position.index, now),
         });
     }

@@ -29,18 +29,22 @@
 //! | `Lease` | when a hung candidate of an election departs |
 
 mod active;
+mod branches;
 mod change;
 mod cluster;
 mod compaction;
 mod donors;
+mod durable;
 mod forming;
 mod guarantee;
 mod journal;
 mod lease;
 mod ledger;
+mod lineage;
 mod older;
 mod queue;
 mod reporter;
+mod speakers;
 mod tally;
 mod view;
 
@@ -63,10 +67,10 @@ use self::reporter::Reporter;
 pub use self::tally::Tally;
 pub use self::view::View;
 use crate::replica::model::current::{Current, Outcome};
-use crate::replica::model::wire::{self, Frame};
+use crate::replica::model::wire::{self, Audience, Frame};
 use crate::replica::model::work::{Batch, Done, Job, Recovered};
 use crate::replica::public::{
-    Loss, LossHandler, OnLoss, Position, ReplicaId, ReplicaOptions, StateMachine, Version, Wait,
+    Loss, LossHandler, OnLoss, Position, Remark, ReplicaId, ReplicaOptions, StateMachine, Version, Wait,
 };
 use crate::{Error, Member, Result};
 
@@ -86,6 +90,8 @@ const DONOR_TIMEOUT: Duration = Duration::from_secs(60);
 const OVERRUN: &str = "too many updates wait for its snapshot";
 
 /// Sends a frame, and returns whether the daemon has accepted it.
+type Outlet<'a> = dyn FnMut(Audience, Frame<'_>) -> Result<bool> + 'a;
+/// The same for the frames of a view, which all have that view's audience.
 type Offer<'a> = dyn FnMut(Frame<'_>) -> Result<bool> + 'a;
 
 enum Phase {
@@ -126,6 +132,8 @@ pub struct Protocol<T> {
     donor_timeout: Duration,
     /// Whether it has left a view in `on_overrun`, and has not held a view's log since.
     was_overrun: bool,
+    /// Whether a view has found its directory behind what its node had acknowledged.
+    was_outdated: bool,
     /// Bytes of its own updates that are sent and not delivered yet.
     in_flight: usize,
     on_loss: LossHandler,
@@ -152,16 +160,19 @@ impl<T> Protocol<T> {
         let mut buffer = std::mem::take(&mut self.frame);
         // This becomes false once `send` has refused a message, so that no later message overtakes that one.
         let mut is_open = true;
-        let mut offer = |frame: Frame<'_>| -> Result<bool> {
+        let mut outlet = |audience: Audience, frame: Frame<'_>| -> Result<bool> {
             if is_open {
                 buffer.clear();
-                frame.encode(&mut buffer);
+                frame.encode(audience, &mut buffer);
                 is_open = send(&buffer)?;
             }
             Ok(is_open)
         };
-        self.change.send(&self.reporter, &self.ledger, &mut offer, now)?;
-        self.send_in_view(&mut offer, now)?;
+        self.change.send(&self.reporter, &self.ledger, &mut outlet, now)?;
+        if let Some(active) = self.phase.active() {
+            let audience = active.view().audience();
+            self.send_in_view(&mut |frame| outlet(audience, frame), now)?;
+        }
         self.frame = buffer;
         Ok(is_open)
     }
@@ -330,13 +341,14 @@ impl<T> Protocol<T> {
             quorate: true,
             phase: Phase::Changing,
             queue: Queue::new(seed),
-            ledger: Ledger::new(version),
+            ledger: Ledger::new(me, version),
             change: ViewChange::new(me),
             reporter: Reporter::new(seed, clock, waits_for_all),
             saving: None,
             lease: options.lease.map(Lease::new),
             donor_timeout: DONOR_TIMEOUT,
             was_overrun: false,
+            was_outdated: false,
             in_flight: 0,
             on_loss: options.on_loss,
             loss: None,
@@ -394,6 +406,7 @@ impl<T> Protocol<T> {
                 self.reporter.promise(&mut self.ledger);
             }
             Transition::Enter(view) => self.enter(view, now)?,
+            Transition::Stop(error) => return Err(error),
         }
         Ok(())
     }
@@ -410,7 +423,7 @@ impl<T> Protocol<T> {
         let mut losses = Vec::from_iter(view.shared_loss());
         let mut is_overruled = false;
         if !self.ledger.log().contains(view.base().position) {
-            let own_loss = view.loss_of(self.version());
+            let own_loss = view.loss_of(self.me, self.version());
             is_overruled = own_loss.is_some();
             losses.extend(own_loss);
         }
@@ -424,8 +437,9 @@ impl<T> Protocol<T> {
         if let Some(lease) = &mut self.lease {
             lease.on_view();
         }
-        self.ledger.set_overruled(is_overruled);
-        self.reporter.on_view(&view);
+        self.was_outdated |= view.durable().is_some_and(|durable| durable.speakers().is_outdated(self.me));
+        self.ledger.enter(&view, is_overruled);
+        self.reporter.on_view(&view, self.me);
         self.reporter.promise(&mut self.ledger);
 
         let mut active = Active::new(self.me, *view, &self.ledger, now);
@@ -455,10 +469,9 @@ impl<T> Protocol<T> {
         if silence < self.donor_timeout {
             return Ok(());
         }
-        let is_sent = offer(Frame::Restart)?;
-        if is_sent {
-            self.donor_timeout = self.donor_timeout.saturating_mul(2);
-        }
+        self.change.request_restart();
+        active.excuse_donor(now);
+        self.donor_timeout = self.donor_timeout.saturating_mul(2);
         Ok(())
     }
 }
@@ -619,7 +632,15 @@ impl<T> Protocol<T> {
         active.into_iter().flat_map(|active| active.view().participants().values().copied())
     }
 
-    /// Whether each participant of its view has a directory.
+    pub fn remarks(&self) -> Vec<Remark> {
+        let mut remarks = Vec::from_iter(self.phase.active().and_then(|active| active.view().remark()));
+        if self.was_outdated {
+            remarks.push(Remark::Outdated);
+        }
+        remarks
+    }
+
+    /// Whether each participant that counts in its view has a directory.
     pub fn is_durable(&self) -> bool {
         self.phase.active().is_some_and(|active| active.view().is_durable())
     }

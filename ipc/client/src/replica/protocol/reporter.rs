@@ -8,6 +8,7 @@ use super::view::View;
 use crate::replica::model::report::{Rank, Report};
 use crate::replica::model::work::Standing;
 use crate::replica::public::Epoch;
+use crate::Member;
 
 /// `Report` explains the fields.
 pub struct Reporter {
@@ -52,9 +53,10 @@ impl Reporter {
     }
 
     /// Records that the replica takes part in this view.
-    pub fn on_view(&mut self, view: &View) {
+    pub fn on_view(&mut self, view: &View, me: Member) {
         self.waived = None;
-        self.witnessed = Some(view.base());
+        // Another replica of its node may go on to acknowledge more than the base has.
+        self.witnessed = if view.counts(me) { Some(view.base()) } else { None };
         self.last_history = view.history();
         self.use_up_epoch(view.epoch());
     }
@@ -90,6 +92,7 @@ impl Reporter {
             log_sets: ledger.sets().clone(),
             has_directory: ledger.has_directory(),
             waived: self.waived.clone(),
+            account: Some(ledger.account()),
         }
     }
 }

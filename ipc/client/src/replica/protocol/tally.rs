@@ -19,6 +19,8 @@ pub struct Tally {
     sets: NodeSets,
     /// The last acknowledgement of each member of the group, including those that have not reported.
     acks: BTreeMap<Member, Option<u64>>,
+    /// The members that count for their nodes.
+    counted: Vec<Member>,
     /// This replica, and the index up to which it holds the log. That counts before its acknowledgement comes back.
     own: Option<(Member, u64)>,
     acknowledged: Option<u64>,
@@ -33,6 +35,7 @@ impl Tally {
         Tally {
             sets: view.first_sets().clone(),
             acks: view.members().iter().map(|member| (*member, None)).collect(),
+            counted: view.members().iter().copied().filter(|member| view.counts(*member)).collect(),
             own: None,
             acknowledged: None,
             committed: None,
@@ -77,10 +80,10 @@ impl Tally {
         }
     }
 
-    /// A node counts with the lowest index of its replicas, since any of them may represent it in the next view.
+    /// A node counts with the lowest index of its counted replicas, since any of them may represent it in the next view.
     fn by_node(&self, index_of: impl Fn(Member) -> Option<u64>) -> ByNode {
         let mut by_node = ByNode::new();
-        for member in self.acks.keys() {
+        for member in &self.counted {
             let index = index_of(*member);
             let least = by_node.entry(member.node).or_insert(index);
             *least = index.min(*least);
@@ -134,7 +137,7 @@ impl Tally {
 
     /// The members for which the entry with this index waits: for their promises, or else for their acknowledgements.
     pub fn awaited(&self, index: u64) -> Vec<Member> {
-        let members = self.acks.keys().copied();
+        let members = self.counted.iter().copied();
         if !self.is_established {
             return members.filter(|member| !self.promised.contains(member)).collect();
         }

@@ -1,17 +1,23 @@
 //! A view: one membership of the replicas (see `protocol`).
 //!
-//! This module forms a view from the members' reports, on the terms that `guarantee` decides: it chooses the log that
-//! the view continues, its epoch and its history. A view never changes; `tally` counts what happens in it.
+//! This module forms a view from the reports that `lineage` admits, on the terms that `guarantee` decides: it chooses the
+//! log that the view continues, its epoch and its history. A view never changes; `tally` counts what happens in it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::branches;
 use super::cluster::Cluster;
-use super::guarantee::{self, Terms};
+use super::durable::Durable;
+use super::guarantee::{self, Attendance, Terms};
+use super::lineage::{self, Admission, Rules};
+use super::speakers::Speakers;
+use crate::replica::model::charter::Charter;
 use crate::replica::model::log::{Content, Entry, Roster};
 use crate::replica::model::nodes::NodeSets;
-use crate::replica::model::report::{self, Rank, Reports};
-use crate::replica::public::{Epoch, Loss, Position, ReplicaId, Version, Wait};
+use crate::replica::model::report::{self, Rank, Report, Reports};
+use crate::replica::model::wire::Audience;
+use crate::replica::public::{Epoch, Loss, Position, Remark, ReplicaId, Version, Wait};
 use crate::Member;
 
 /// A new history's id is a time in nanoseconds, plus a pseudo-random part of up to this size that makes it unique.
@@ -51,35 +57,111 @@ pub struct View {
     donor: Member,
     base: Rank,
     base_version: Version,
+    base_charter: Option<Arc<Charter>>,
+    /// An index up to which the base is known to be committed.
+    committed: u64,
     /// Its epoch and its history, as its first entry has them.
     roster: Arc<Roster>,
     terms: Terms,
     keeping: Keeping,
+    protection: Protection,
+}
+
+#[derive(Debug)]
+enum Protection {
+    /// The view has no charter. These nodes lack the replica that a charter needs.
+    Pending(Vec<u32>),
+    Chartered(Box<Durable>),
 }
 
 impl View {
     /// Forms a view from the reports received so far, or returns what it must wait for.
-    pub fn form(reports: &Reports, cluster: &Cluster) -> Result<View, Wait> {
+    pub fn form(all: &Reports, cluster: &Cluster) -> Result<View, Wait> {
+        let mut admission = lineage::admit(all, cluster)?;
+        if admission.rules == Rules::Chartered {
+            branches::choose(&mut admission.reports, &admission.cluster)?;
+        }
+        let Admission { rules, reports, cluster, .. } = &admission;
         let (donor, best) = report::latest(reports).ok_or(Wait::Daemon)?;
-        let terms = guarantee::decide(reports, best, cluster)?;
-        let base_version = best.version.clone();
-        // The new epoch must exceed every epoch in which a participant took part, and not only the epochs in the
-        // participants' ranks. A participant may have been in a view without getting its log, while a silent member got
-        // that log and so has that view's epoch in its rank.
-        let last = reports.values().map(|report| report.last_epoch).fold(best.rank.epoch, Epoch::max);
-        let epoch = last.next(cluster.ring);
-        let participants = BTreeMap::from_iter(reports.iter().map(|(member, report)| (*member, report.id(*member))));
-        let keeping = Keeping::of(reports);
-        let continues = if terms.is_guaranteed { Some(base_version.history()) } else { None };
-        let history = history(reports, continues, epoch);
-        // A history yields to any copy with a later update until it has an update of its own (see `version`). That is
-        // right after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
-        let must_prevail = terms.is_guaranteed && keeping == Keeping::Directories && base_version.has_updates();
-        let counts_as_update = must_prevail && history != base_version.history();
-        let members = participants.values().copied().collect();
-        let roster = Arc::new(Roster { history, epoch, members, counts_as_update });
-        let members = cluster.members.clone();
-        Ok(View { members, participants, donor, base: best.rank, base_version, roster, terms, keeping })
+        let lineage = best.lineage().or(reports.values().find_map(Report::lineage));
+        let speakers = Speakers::choose(reports, best, lineage.unwrap_or(0));
+        let is_chartered = *rules == Rules::Chartered;
+        let attendance = if is_chartered { speakers.attendance() } else { Attendance::of(reports, best, cluster) };
+        let terms = guarantee::decide(reports, best, &attendance, cluster)?;
+        let starts_empty = !terms.is_guaranteed && !best.version.has_real_updates();
+        if starts_empty && *rules != Rules::Previous {
+            check_copies(reports)?;
+        }
+        let keeping = if is_chartered { Keeping::Directories } else { Keeping::of(reports) };
+        let is_whole = reports.len() == cluster.members.len() && (terms.is_complete || starts_empty);
+        let has_charter = is_chartered || *rules == Rules::Plain && keeping == Keeping::Directories && is_whole;
+
+        let mut overruled = BTreeSet::new();
+        if has_charter {
+            overruled.extend(reports.keys().filter(|member| is_overruled(&all[member], best)));
+        }
+        // The branches of a fork have used the same stamps.
+        let continues = terms.is_guaranteed && overruled.iter().all(|member| !all[member].has_data());
+        let roster = Arc::new(roster(reports, best, cluster, &terms, continues, keeping));
+        let mut view = View {
+            members: cluster.members.clone(),
+            participants: reports.iter().map(|(member, report)| (*member, report.id(*member))).collect(),
+            donor,
+            base: best.rank,
+            base_version: best.version.clone(),
+            base_charter: best.charter().cloned(),
+            committed: best.account.as_ref().map_or(0, |account| account.applied.position.index),
+            roster,
+            terms,
+            keeping,
+            protection: Protection::Pending(unprepared_nodes(reports, cluster)),
+        };
+        if has_charter {
+            let durable = Durable::new(&view, &admission, speakers, view.lineage_after(lineage), overruled);
+            view.protection = Protection::Chartered(Box::new(durable));
+        }
+        Ok(view)
+    }
+
+    /// Its lineage, if its base has this one. A view that starts empty, or without a majority of the base's nodes, cannot
+    /// know what the others have done, and so begins a lineage.
+    fn lineage_after(&self, base: Option<u64>) -> u64 {
+        let is_heir = self.terms.is_guaranteed || self.terms.is_inherited && self.base_version.origin().is_some();
+        match base {
+            Some(lineage) if is_heir => lineage,
+            _ => self.history(),
+        }
+    }
+
+    /// The parts of a view with a charter.
+    pub fn durable(&self) -> Option<&Durable> {
+        let Protection::Chartered(durable) = &self.protection else { return None };
+        Some(durable)
+    }
+
+    pub fn audience(&self) -> Audience {
+        match self.protection {
+            Protection::Pending(_) => Audience::All,
+            Protection::Chartered(_) => Audience::Chartered,
+        }
+    }
+
+    /// Whether the promises and acknowledgements of this member count for its node.
+    pub fn counts(&self, member: Member) -> bool {
+        self.durable().is_none_or(|durable| durable.speakers().contains(member))
+    }
+
+    /// What the status of a participant says about this view.
+    pub fn remark(&self) -> Option<Remark> {
+        match &self.protection {
+            Protection::Pending(_) if self.keeping == Keeping::Memory => None,
+            Protection::Pending(nodes) => Some(Remark::Unprotected { nodes: nodes.clone() }),
+            Protection::Chartered(durable) => durable.remark(),
+        }
+    }
+
+    pub fn base_charter(&self) -> Option<&Arc<Charter>> {
+        self.base_charter.as_ref()
     }
 
     pub fn epoch(&self) -> Epoch {
@@ -102,16 +184,15 @@ impl View {
         self.donor
     }
 
-    /// An index up to which its base is known to be committed.
     pub fn committed(&self) -> u64 {
-        0
+        self.committed
     }
 
     pub fn base(&self) -> Rank {
         self.base
     }
 
-    /// Whether each participant has a directory and a node of its own.
+    /// Whether each participant that counts has a directory and a node of its own.
     pub fn is_durable(&self) -> bool {
         self.keeping == Keeping::Directories
     }
@@ -137,9 +218,19 @@ impl View {
     }
 
     pub fn first_entry(&self) -> Entry {
-        let epoch = self.epoch();
-        let id = self.base.position.after(self.history()).after(epoch.ring).after(epoch.count).digest;
+        let id = if self.durable().is_some() { self.unique_id() } else { self.plain_id().digest };
         Entry { id, content: Content::Roster(Arc::clone(&self.roster)) }
+    }
+
+    fn plain_id(&self) -> Position {
+        let epoch = self.epoch();
+        self.base.position.after(self.history()).after(epoch.ring).after(epoch.count)
+    }
+
+    /// The id of the first entry under a charter. An earlier copy of a directory has forgotten its promises, so two views
+    /// can have the same base and epoch. Their incarnations differ.
+    pub fn unique_id(&self) -> u64 {
+        self.participants.values().map(|id| id.incarnation).fold(self.plain_id(), Position::after).digest
     }
 
     /// The possible loss of updates that concerns all participants. It is `None` if the view's base is certain to have
@@ -155,10 +246,22 @@ impl View {
     }
 
     /// The loss of updates that a participant suffers when a snapshot replaces its `own` state, if it loses any.
-    pub fn loss_of(&self, own: &Version) -> Option<Loss> {
+    pub fn loss_of(&self, member: Member, own: &Version) -> Option<Loss> {
+        let is_included = match self.durable() {
+            Some(durable) => !durable.is_overruled(member),
+            None => self.includes(own),
+        };
+        if is_included {
+            return None;
+        }
+        Some(Loss::Discards { own: own.clone(), adopted: self.base_version.clone() })
+    }
+
+    /// Whether the base has all updates of an applied state, provided that no history has forked.
+    fn includes(&self, own: &Version) -> bool {
         // A program may say at each of its starts that its initial state counts, and the group has taken that over.
         if own.is_initial_state() && self.base_version.began_with_initial_state() {
-            return None;
+            return true;
         }
         // `covered` is the index up to which the base of a guaranteed view includes the updates of `own`. If both have
         // the same history, that is the base's last index, because the base has all committed entries of its history.
@@ -167,12 +270,62 @@ impl View {
         let is_same_history = own.history() == self.base_version.history() || !own.has_known_history();
         let covered =
             if is_same_history { self.base.position.index } else { self.base_version.last_update_of_unknown_history() };
-        let is_included = self.base_version.includes(own) || self.terms.is_guaranteed && own.last_update() <= covered;
-        if is_included {
-            return None;
-        }
-        Some(Loss::Discards { own: own.clone(), adopted: self.base_version.clone() })
+        self.base_version.includes(own) || self.terms.is_guaranteed && own.last_update() <= covered
     }
+}
+
+/// Whether the log of `base` lacks an update of the state that the sender of `report` has applied.
+fn is_overruled(report: &Report, base: &Report) -> bool {
+    let applied = report.applied();
+    if applied.is_initial_state() {
+        return !base.version.began_with_initial_state();
+    }
+    !base.has_updates_of(report, applied)
+}
+
+/// Keeps a group from starting empty while files that were set aside show that it had data.
+fn check_copies(reports: &Reports) -> Result<(), Wait> {
+    let keepers = reports.iter().filter(|(_, report)| report.account.as_ref().is_some_and(|it| it.has_copies));
+    let nodes = Vec::from_iter(keepers.map(|(member, _)| member.node));
+    if nodes.is_empty() {
+        return Ok(());
+    }
+    Err(Wait::SetAside(nodes))
+}
+
+/// The nodes that have not exactly one member, with a directory and of a release that knows charters.
+fn unprepared_nodes(reports: &Reports, cluster: &Cluster) -> Vec<u32> {
+    let is_prepared = |node: u32| {
+        let members = Vec::from_iter(cluster.members.iter().filter(|member| member.node == node));
+        let [member] = members[..] else { return false };
+        reports.get(member).is_some_and(|report| report.has_directory && report.account.is_some())
+    };
+    let mut nodes = cluster.listed.clone();
+    nodes.extend(cluster.members.iter().map(|member| member.node));
+    nodes.into_iter().filter(|node| !is_prepared(*node)).collect()
+}
+
+/// The first entry of a view whose base is the log of `best`. The view starts a history unless it `continues` one.
+fn roster(
+    reports: &Reports,
+    best: &Report,
+    cluster: &Cluster,
+    terms: &Terms,
+    continues: bool,
+    keeping: Keeping,
+) -> Roster {
+    // The new epoch must exceed every epoch in which a participant took part, and not only the epochs in the
+    // participants' ranks. A participant may have been in a view without getting its log, while a silent member got
+    // that log and so has that view's epoch in its rank.
+    let last = reports.values().map(|report| report.last_epoch).fold(best.rank.epoch, Epoch::max);
+    let epoch = last.next(cluster.ring);
+    let base_history = best.version.history();
+    let history = history(reports, if continues { Some(base_history) } else { None }, epoch);
+    // A history yields to any copy with a later update until it has an update of its own (see `version`). That is right
+    // after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
+    let must_prevail = terms.is_guaranteed && keeping == Keeping::Directories && best.version.has_updates();
+    let members = reports.iter().map(|(member, report)| report.id(*member)).collect();
+    Roster { history, epoch, members, counts_as_update: must_prevail && history != base_history }
 }
 
 /// Chooses the history id of a view. A guaranteed view `continues` the history of its base, unless a member has been in

@@ -16,5 +16,5 @@ pub use self::loss::{Loss, LossHandler, OnLoss};
 pub use self::machine::{State, StateMachine, Update};
 pub use self::options::ReplicaOptions;
 pub use self::reader::{SnapshotReader, Source};
-pub use self::status::{Found, Status, Wait};
+pub use self::status::{Found, Remark, Status, Wait};
 pub use self::version::{Epoch, Position, Version};

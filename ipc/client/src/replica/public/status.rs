@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::ids::ReplicaId;
+use super::ids::{ReplicaId, Stamp};
 use super::loss::Loss;
 use super::version::Version;
 use crate::{Error, Member};
@@ -23,8 +23,8 @@ pub struct Status {
     pub waiting: Option<Wait>,
     /// The last loss in which it has taken part.
     pub loss: Option<Loss>,
-    /// The error of a step that it keeps repeating: a state transfer, a snapshot for its directory, or reading the
-    /// nodelist again. Until the last has succeeded, the replica works with the previous nodelist.
+    /// The error of a step that it keeps repeating: a state transfer, a snapshot or a removal in its directory, or
+    /// reading the nodelist again. Until the last has succeeded, the replica works with the previous nodelist.
     pub retrying: Option<Error>,
     /// Why it has stopped. It has then left the group for good, and its updates fail with this error.
     pub failure: Option<Error>,
@@ -32,9 +32,11 @@ pub struct Status {
     pub directory: Option<Found>,
     /// With [`Found::Damaged`]: what was damaged, and where the files are kept.
     pub damage: Option<String>,
-    /// Whether each of the `members` has a directory, and has a node of its own. Only then does an update survive the
+    /// Whether only replicas with directories count, each for a node of its own. Only then does an update survive the
     /// restart of all replicas.
     pub is_durable: bool,
+    /// What an operator should know, although it keeps this replica from nothing.
+    pub remarks: Vec<Remark>,
     /// Counts the changes of the state and of the fields above, except `failure`. A read advances the position in
     /// `version`, but does not count.
     pub(crate) changes: u64,
@@ -51,6 +53,51 @@ pub enum Found {
     Empty,
     /// Its files were damaged, and have been moved to a subdirectory. The replica gets the state from the others.
     Damaged,
+}
+
+/// Something in the [`Status`] that is neither a wait nor a failure.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Remark {
+    /// The group is not yet protected against foreign directories, earlier copies and members without a directory.
+    /// That begins when each node has one replica, which has a directory and is of a release after 0.7.0.
+    Unprotected {
+        /// The nodes that lack such a replica, as far as their ids are known.
+        nodes: Vec<u32>,
+    },
+    /// These members are of release 0.7.0, and cannot take part in a protected group.
+    LeftOut(Vec<Member>),
+    /// The replica's directory was behind what its node had acknowledged, so it counted only after it had caught up.
+    Outdated,
+    /// The state has panicked at the entry with this stamp.
+    PanickedAt(Stamp),
+}
+
+impl fmt::Display for Remark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Remark::Unprotected { nodes } => {
+                f.write_str(
+                    "the group is not yet protected against foreign directories, earlier copies and members without a \
+                     directory: that begins when each node has one replica, with a directory and of a release after \
+                     0.7.0",
+                )?;
+                if nodes.is_empty() {
+                    return Ok(());
+                }
+                write!(f, ", which is not so on node {}", list(nodes, " and "))
+            }
+            Remark::LeftOut(members) => {
+                write!(f, "the group leaves out the replicas of release 0.7.0: upgrade {}", list(members, " and "))
+            }
+            Remark::Outdated => f.write_str(
+                "its directory was behind what this node had acknowledged, as an earlier copy is, and counts only from \
+                 its catch-up on",
+            ),
+            Remark::PanickedAt(stamp) => write!(f, "its state has panicked at position {stamp}: correct the program, and start it again. Keep any directory \
+                 as it is, because it has all updates"),
+        }
+    }
 }
 
 /// What a replica waits for.
@@ -86,6 +133,18 @@ pub enum Wait {
     /// These members are of release 0.6.0 or earlier. The replica takes no part in the group until they have left it,
     /// and keeps its state. Upgrade all replicas of such a group to 0.7.0 first.
     OlderReplicas(Vec<Member>),
+    /// Too few nodes have a replica with a directory. In a durable group, other replicas do not count.
+    MoreDirectories {
+        /// The nodes that have one.
+        present: u64,
+        /// All nodes of the cluster.
+        nodes: u64,
+    },
+    /// The directories have histories that do not belong together, and none is on a majority of the nodes. For each,
+    /// the list has its latest stamp and its nodes.
+    Lineages(Vec<(Stamp, Vec<u32>)>),
+    /// The group would start empty, but the directories on these nodes have files that were set aside.
+    SetAside(Vec<u32>),
 }
 
 impl fmt::Display for Wait {
@@ -117,6 +176,28 @@ impl fmt::Display for Wait {
                 "the replicas of release 0.6.0 or earlier to leave the group: upgrade through 0.7.0, one replica at a \
                  time, and begin with those that have no state yet; the older replicas are {}",
                 list(members, " and ")
+            ),
+            Wait::MoreDirectories { present, nodes } => write!(
+                f,
+                "replicas with a directory on more than half of the nodes: {present} of {nodes} have one, and other \
+                 replicas do not count in a durable group"
+            ),
+            Wait::Lineages(lineages) => {
+                f.write_str("a majority with one of several histories that do not belong together")?;
+                for (stamp, nodes) in lineages {
+                    write!(f, ", {stamp} on node {}", list(nodes, " and "))?;
+                }
+                f.write_str(
+                    ": start the replicas of the other nodes; or stop those with the wrong history, rename their \
+                     directories, and start them again",
+                )
+            }
+            Wait::SetAside(nodes) => write!(
+                f,
+                "its data: no replica has an update, but files were set aside in the directory on node {}. Stop a \
+                 replica, rename its directory, and put an intact copy in its place. To start empty instead, move the \
+                 subdirectories damaged-* and overruled-* out of those directories, and restart their replicas",
+                list(nodes, " and ")
             ),
         }
     }

@@ -139,6 +139,16 @@ impl Version {
         self.has_updates() && self.last_written().history != INITIAL_HISTORY
     }
 
+    /// Names the first history in which it had an update. Initial states that count all have the same history, so their
+    /// random digests name them. A state without updates has no origin, and neither has one that was in no view.
+    pub(crate) fn origin(&self) -> Option<u64> {
+        if !self.has_updates() || self.is_initial_state() {
+            return None;
+        }
+        let first = self.ancestors.first().unwrap_or(&self.tip);
+        Some(if first.history == INITIAL_HISTORY { first.written.digest } else { first.history })
+    }
+
     pub(crate) fn history(&self) -> u64 {
         self.tip.history
     }
@@ -264,7 +274,9 @@ impl FromStr for Version {
         let fields = text.split('.').skip(1).map_while(|field| u64::from_str_radix(field, 16).ok());
         let version = Version::take(&mut &Vec::from_iter(fields.flat_map(u64::to_le_bytes))[..]);
         let version = version.filter(|version| version.to_string() == text);
-        version.ok_or(Error::Invalid("the version is damaged: start without the saved state, or use another copy"))
+        version.ok_or(Error::Invalid(
+            "the version is damaged: keep the saved state, and use another copy or get the state from another replica",
+        ))
     }
 }
 

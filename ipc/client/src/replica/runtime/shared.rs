@@ -19,7 +19,7 @@ use crate::replica::disk::Opened;
 use crate::replica::model::current::Current;
 use crate::replica::model::wire;
 use crate::replica::protocol::{LeaseRequest, Protocol};
-use crate::replica::public::{Notice, Observer, StateMachine, Status, Wait};
+use crate::replica::public::{Notice, Observer, Remark, StateMachine, Status, Wait};
 use crate::{Error, Result, MAX_MESSAGE_SIZE};
 
 pub const MAX_UPDATE_SIZE: usize = MAX_MESSAGE_SIZE - wire::UPDATE_HEADER;
@@ -142,11 +142,12 @@ impl<O> Inbox<O> {
         let is_stalled = self.readiness.is_err() || now.duration_since(self.progressed) >= STALLED_AFTER;
         let waiting = if is_stalled { Some(protocol.obstacle()) } else { None };
         let loss = protocol.take_loss();
+        let remarks = protocol.remarks();
         let status = &mut self.status;
         let is_durable = protocol.is_durable();
         let has_other_members =
             !protocol.members().eq(status.members.iter().copied()) || is_durable != status.is_durable;
-        let has_other_reasons = waiting != status.waiting || retrying != status.retrying;
+        let has_other_reasons = waiting != status.waiting || retrying != status.retrying || remarks != status.remarks;
         let has_changed =
             has_other_members || has_other_reasons || loss.is_some() || state_changes != self.state_changes;
         if has_other_members {
@@ -157,6 +158,7 @@ impl<O> Inbox<O> {
         status.version.clone_from(protocol.version());
         status.waiting = waiting;
         status.retrying = retrying;
+        status.remarks = remarks;
         if loss.is_some() {
             status.loss = loss;
         }
@@ -202,6 +204,7 @@ impl<S: StateMachine> Shared<S> {
             directory: directory.map(|opened| opened.found),
             damage: directory.and_then(|opened| opened.damage.clone()),
             is_durable: false,
+            remarks: Vec::new(),
             changes: 0,
         };
         let inbox = Inbox {
@@ -396,6 +399,12 @@ impl<S: StateMachine> Shared<S> {
         self.notify();
         self.report(Notice::Stopped);
         self.wake();
+    }
+
+    /// Adds to the status where the state has panicked, if it has. Only the replica's thread may call it.
+    pub fn note_panic(&self) {
+        let stamp = self.current.lock().applying;
+        self.inbox.lock().status.remarks.extend(stamp.map(Remark::PanickedAt));
     }
 
     /// Called regularly by the replica's thread: takes the queued requests, and publishes the status to the callers.

@@ -20,7 +20,7 @@ use super::disk_threads::DiskThreads;
 use super::shared::{Caller, Load, Progress, Shared};
 use super::surroundings::Surroundings;
 use crate::replica::disk::Contents;
-use crate::replica::model::current::Outcome;
+use crate::replica::model::current::{Outcome, PANICKED};
 use crate::replica::protocol::{Call, Protocol, Urgency};
 use crate::replica::public::{Spawn, StateMachine};
 use crate::{event, Error, Event, Group, Result};
@@ -201,6 +201,9 @@ impl<S: StateMachine> Worker<S> {
         let error = served.unwrap_or(Error::Stopped("its thread has panicked"));
         // Leave the group before reporting the error, because a caller that sees it may join again at once.
         self.group.sender.shut_down();
+        if error == PANICKED {
+            self.shared.note_panic();
+        }
         self.shared.close(error.clone());
         // This takes the last requests, and returns the first error with which the replica was closed.
         let error = self.exchange().err().unwrap_or(error);

@@ -37,7 +37,7 @@ impl World {
     pub fn check_version(&mut self, member: Member) {
         let Current { state, version, .. } = &self.processes[&member].current;
         let known = self.digests.entry(version.stamp()).or_insert(state.digest);
-        assert_eq!(*known, state.digest, "two state machines differ at the same stamp");
+        assert!(*known == state.digest || self.may_fork, "two state machines differ at the same stamp");
     }
 
     pub fn check_state(&mut self, member: Member) {
@@ -49,12 +49,18 @@ impl World {
         trace::record_text("status", &status, protocol.obstacle());
         let bytes = &process.current.state.bytes;
         if process.protocol.readiness().is_ok() {
-            assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
+            if !bytes.starts_with(&process.held) {
+                assert!(process.is_warned, "{member} has discarded updates silently");
+                if process.disk.is_some() && process.has_logged {
+                    self.hosts.discarded.insert(member, process.held.clone());
+                }
+            }
+            process.has_logged = true;
             process.held = bytes.clone();
             process.is_warned = false;
             process.has_recovered = true;
         }
-        if !self.allows_loss {
+        if !self.allows_loss && !self.hosts.is_foreign(member.node, process) {
             assert!(bytes.starts_with(&self.applied) || self.applied.starts_with(bytes), "the replicas diverge");
             self.applied.extend(bytes.get(self.applied.len()..).unwrap_or_default());
         }
@@ -97,6 +103,7 @@ impl World {
     /// Whether a state at `stamp` may lack this update. It must belong to another history, and a loss must have been
     /// reported after the update's submission. A rival history has reported its loss once, when it began.
     fn is_excused(&self, success: &Success, stamp: Stamp) -> bool {
-        success.stamp.history != stamp.history && (self.losses.len() > success.losses || self.has_rivals)
+        let is_reported = self.losses.len() > success.losses || self.has_rivals;
+        success.stamp.history != stamp.history && is_reported || self.may_fork
     }
 }

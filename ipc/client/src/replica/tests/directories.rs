@@ -5,7 +5,6 @@ use std::panic::catch_unwind;
 use std::time::Duration;
 
 use super::disk::Omitted;
-use super::history::SNAPSHOTS;
 use super::hosts::{Directories, Incident, LIMITS};
 use super::world::World;
 use super::{finish, seed_range, seeds};
@@ -17,7 +16,7 @@ fn durable(seed: u64, nodes: usize) -> World {
     World::started(seed, nodes, Directories::All)
 }
 
-fn start_all(world: &mut World) {
+pub fn start_all(world: &mut World) {
     for node in 0..world.nodes() as u32 {
         world.start(node);
     }
@@ -146,6 +145,7 @@ fn after_any_loss_of_directories_an_update_survives_or_the_application_is_told()
         let directories = [Directories::All, Directories::Some][seed as usize % 2];
         let mut world = World::started(seed, 2 + seed as usize / 2 % 4, directories);
         world.allows_loss = true;
+        world.hosts.is_attended = true;
         for _ in 0..STEPS {
             world.step();
         }
@@ -253,14 +253,15 @@ fn a_replica_that_returns_gets_the_missed_updates_while_the_log_has_them_and_els
 }
 
 #[test]
-fn a_restart_of_all_nodes_needs_no_snapshot() {
+fn a_restart_of_all_nodes_needs_no_transfer() {
     let mut world = durable(1, 3);
     assert!(world.update(0));
     world.cut_power(&[0, 1, 2]);
-    let before = SNAPSHOTS.get();
+    world.hosts.incidents.clear();
     start_all(&mut world);
     world.pump();
-    assert_eq!((world.readiness(), SNAPSHOTS.get()), (vec![Ok(()); 3], before));
+    world.hosts.incidents.remove(&Incident::Compaction);
+    assert_eq!((world.readiness(), world.hosts.incidents), (vec![Ok(()); 3], BTreeMap::new()));
 }
 
 #[test]

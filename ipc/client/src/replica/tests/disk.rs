@@ -51,6 +51,8 @@ struct Platter {
     glitch: Option<(usize, ErrorKind)>,
     /// How many bytes all files may have.
     capacity: Option<usize>,
+    /// Whether the current release has opened it.
+    is_migrated: bool,
     omitted: Option<Omitted>,
 }
 
@@ -170,8 +172,18 @@ impl Disk {
         let (names, synced_names) = Default::default();
         let (inodes, links) = Default::default();
         let (fails_after, glitch, capacity) = Default::default();
-        let platter =
-            Platter { dice: Dice(seed), inodes, names, synced_names, links, fails_after, glitch, capacity, omitted };
+        let platter = Platter {
+            dice: Dice(seed),
+            inodes,
+            names,
+            synced_names,
+            links,
+            fails_after,
+            glitch,
+            capacity,
+            is_migrated: false,
+            omitted,
+        };
         Disk(Arc::new(Mutex::new(platter)))
     }
 
@@ -185,6 +197,14 @@ impl Disk {
 
     pub fn awaits_glitch(&self) -> bool {
         self.0.lock().glitch.is_some()
+    }
+
+    pub fn mark_migrated(&self) {
+        self.0.lock().is_migrated = true;
+    }
+
+    pub fn is_migrated(&self) -> bool {
+        self.0.lock().is_migrated
     }
 
     pub fn set_capacity(&self, capacity: Option<usize>) {

@@ -26,7 +26,8 @@ const TOO_MANY_COPIES: &str = "move one of them out of the directory";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Directories {
     None,
-    /// Each start decides at random, and deletes the directory if it does without.
+    /// Each start decides at random, and deletes the directory if it does without. Node 0 never has one, so the group
+    /// never becomes durable.
     Some,
     All,
 }
@@ -54,6 +55,12 @@ pub struct Hosts {
     pub failing: BTreeSet<u32>,
     /// The nodes whose disks do nothing at present.
     pub slow: BTreeSet<u32>,
+    /// The nodes that were given the directory of another cluster.
+    pub foreign: BTreeSet<u32>,
+    /// The states that processes have discarded, until a check has found them among the files that were set aside.
+    pub discarded: BTreeMap<Member, Vec<u8>>,
+    /// Whether the operator does what a refusal or a wait advises.
+    pub is_attended: bool,
     pub incidents: BTreeMap<Incident, usize>,
     /// These two are mutations.
     pub omitted: Option<Omitted>,
@@ -63,8 +70,21 @@ pub struct Hosts {
 impl Hosts {
     pub fn new(directories: Directories) -> Hosts {
         let (damaged, empty, failing, slow) = Default::default();
-        let (disks, incidents) = Default::default();
-        Hosts { directories, disks, damaged, empty, failing, slow, incidents, omitted: None, hides_transitional: false }
+        let (disks, incidents, foreign, discarded) = Default::default();
+        Hosts {
+            directories,
+            disks,
+            damaged,
+            empty,
+            failing,
+            slow,
+            foreign,
+            discarded,
+            is_attended: false,
+            incidents,
+            omitted: None,
+            hides_transitional: false,
+        }
     }
 
     pub fn end_faults(&mut self) {
@@ -78,6 +98,11 @@ impl Hosts {
     /// Whether a node is certain to find its state at its next start.
     pub fn is_intact(&self, node: u32) -> bool {
         self.disks.contains_key(&node) && !self.damaged.contains(&node) && !self.empty.contains(&node)
+    }
+
+    /// Whether a process may have loaded the state of another cluster.
+    pub fn is_foreign(&self, node: u32, process: &Process) -> bool {
+        self.foreign.contains(&node) && process.disk.is_some() && !process.has_recovered
     }
 
     pub fn count(&mut self, incident: Incident) {
@@ -111,6 +136,10 @@ impl DiskWork {
         DiskWork { writer: opened.writer, runner, batches, jobs, results, snapshot: None }
     }
 
+    pub fn is_idle(&self) -> bool {
+        self.batches.is_empty() && self.results.is_empty()
+    }
+
     fn has_failed(&self) -> bool {
         self.results.iter().any(io::Result::is_err)
     }
@@ -141,7 +170,7 @@ impl World {
     pub fn open_directory(&mut self, node: u32) -> Option<Opened> {
         match self.hosts.directories {
             Directories::None => return None,
-            Directories::Some if self.dice.below(3) == 0 => {
+            Directories::Some if node == 0 || self.dice.below(4) == 0 => {
                 self.hosts.disks.remove(&node);
                 return None;
             }
@@ -185,6 +214,7 @@ impl World {
 
     /// Removes the files that a node has set aside, as an operator does who no longer needs them.
     pub fn remove_copies(&mut self, node: u32) {
+        self.hosts.discarded.retain(|member, _| member.node != node);
         let disk = &self.hosts.disks[&node];
         for subdirectory in disk.subdirectories() {
             disk.delete_all(&subdirectory);
@@ -300,7 +330,7 @@ impl World {
     }
 
     /// Whether a majority of the nodes is certain to keep its state if this node loses its own.
-    fn may_forget(&self, node: u32) -> bool {
+    pub fn may_forget(&self, node: u32) -> bool {
         let intact = (0..self.nodes() as u32).filter(|other| *other != node && self.hosts.is_intact(*other));
         self.allows_loss || self.hosts.directories == Directories::All && self.nodelists.is_majority(&intact.collect())
     }

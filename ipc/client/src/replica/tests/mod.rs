@@ -1,5 +1,6 @@
 //! The replication protocol on a simulated group.
 
+mod carelessness;
 mod changes;
 mod checks;
 mod directories;
@@ -10,7 +11,9 @@ mod history;
 mod hosts;
 mod housekeeping;
 mod leases;
+mod lineages;
 mod losses;
+mod mistakes;
 mod older;
 mod operator;
 mod starts;
@@ -178,7 +181,7 @@ fn donors_whose_snapshots_outlast_a_change_of_the_group_do_not_abort_each_other_
 fn malformed_messages_are_ignored() {
     let mut world = World::new(1, 3);
     let sender = world.any();
-    for bytes in [&[][..], &[1], &[2, 2, 0, 0, 0, 0, 0, 0, 0, 0], &[1, 2, 0], &[1, 4], &[1, 1, 9], &[1, 99]] {
+    for bytes in [&[][..], &[1], &[3, 2, 0, 0, 0, 0, 0, 0, 0, 0], &[1, 2, 0], &[1, 4], &[1, 1, 9], &[1, 99]] {
         world.process(sender).sent.push_back(bytes.to_vec());
     }
     assert!(world.update(0) && world.histories().len() == 1);
@@ -240,6 +243,7 @@ fn report(rank: Rank, witnessed: Option<Rank>) -> Report {
         listed,
         has_directory: false,
         waived: None,
+        account: None,
     }
 }
 
@@ -295,7 +299,7 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
         let reports = Reports::from([(first, stale.clone()), (second, report(20, 200, 16, updates))]);
         let cluster = Cluster { members: vec![first, second], ring: 20, ..Cluster::default() };
         let view = View::form(&reports, &cluster).expect("a majority");
-        assert_eq!((view.donor(), view.loss_of(&stale.version)), (second, None));
+        assert_eq!((view.donor(), view.loss_of(first, &stale.version)), (second, None));
     }
 }
 

@@ -1,8 +1,8 @@
-//! Groups with replicas of release 0.6.0 or earlier.
+//! Groups with replicas of earlier releases.
 //!
-//! All simulated processes run the current protocol. A process of an older release differs in its report, which the
-//! current processes receive as that release encodes it. The other processes receive the whole report, so they count
-//! the older member and form views with it, as those of 0.7.0 do.
+//! All simulated processes run the current protocol. A process of an earlier release differs in its report, which the
+//! current processes receive as that release encodes it. It receives all reports as 0.7.0 encodes them, and no message of
+//! a group with a charter. So it forms views as 0.7.0 does, also with members of 0.6.0 or earlier.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,8 +11,8 @@ use super::hosts::Directories;
 use super::world::{Delivery, World};
 use super::{finish, rank, report, seed_range, seeds};
 use crate::replica::model::report::{Highest, Report};
-use crate::replica::model::wire::{self, Frame};
-use crate::{Error, Member, Result, Wait};
+use crate::replica::model::wire::{self, Audience, Frame};
+use crate::{Error, Member, Remark, Result, Wait};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Release {
@@ -26,18 +26,35 @@ pub enum Release {
 const OLDER: [Release; 3] = [Release::V0_3, Release::V0_4, Release::V0_6];
 
 impl Release {
+    /// Makes a message what this release reads of it if it comes from `sender`. Returns false if it reads nothing.
+    pub fn receive(self, sender: Release, message: &mut Vec<u8>) -> bool {
+        if self == Release::Current {
+            sender.shorten_report(message);
+            return true;
+        }
+        if message.first() == Some(&(Audience::Chartered as u8)) {
+            return false;
+        }
+        Release::V0_7.shorten_report(message);
+        true
+    }
+
     /// Cuts off the fields that this release lacks, if the message is a report.
-    pub fn shorten_report(self, message: &mut Vec<u8>) {
-        if !OLDER.contains(&self) {
+    fn shorten_report(self, message: &mut Vec<u8>) {
+        if self == Release::Current {
             return;
         }
-        let Some(Frame::Report(report)) = Frame::decode(message) else { return };
+        let Some(Frame::Report(mut report)) = Frame::decode(message) else { return };
+        report.account = None;
+        message.clear();
+        Frame::Report(report.clone()).encode(Audience::All, message);
         let waived = report.waived.as_ref().map_or(0, BTreeSet::len);
         let len = match self {
             Release::V0_3 if report.witnessed.is_none() => 2 + 8 * 5,
             Release::V0_3 => 2 + 8 * 9,
             Release::V0_4 => 2 + 8 * (15 + report.version.fields().count()),
-            _ => message.len() - 8 * (3 + waived),
+            Release::V0_6 => message.len() - 8 * (3 + waived),
+            Release::V0_7 | Release::Current => message.len(),
         };
         message.truncate(len);
     }
@@ -45,7 +62,11 @@ impl Release {
 
 fn restart_as(world: &mut World, node: u32, release: Release) {
     world.releases.insert(node, release);
-    world.restart(node);
+    world.end(node);
+    if release != Release::Current {
+        world.hosts.disks.remove(&node);
+    }
+    world.start(node);
 }
 
 /// A group with some updates, whose nodes run these releases.
@@ -70,7 +91,7 @@ fn a_report_of_each_older_release_is_recognized_with_its_highest_numbers() {
     let report = Report { last_epoch: rank(12, 0).epoch, last_history: 70, started: 90, ..report(rank(8, 5), None) };
     for (release, (ring, history)) in OLDER.into_iter().zip([(8, 0), (12, 90), (12, 90)]) {
         let mut message = Vec::new();
-        Frame::Report(Box::new(report.clone())).encode(&mut message);
+        Frame::Report(Box::new(report.clone())).encode(Audience::All, &mut message);
         release.shorten_report(&mut message);
         assert_eq!(Frame::decode(&message), None);
         assert_eq!(wire::older_report(&message), Some(Highest { epoch: rank(ring, 0).epoch, history }));
@@ -127,7 +148,7 @@ fn no_message_and_no_change_makes_a_replica_send_while_an_older_one_is_present()
     let [current, older] = [0, 2].map(|node| world.on(node));
     let message = |frame: Frame<'_>| {
         let mut bytes = Vec::new();
-        frame.encode(&mut bytes);
+        frame.encode(Audience::All, &mut bytes);
         Delivery::Message(older, bytes)
     };
     let reload = Delivery::Reload([0, 1, 2, 3].into());
@@ -143,7 +164,7 @@ fn a_current_report_from_the_pid_of_an_older_member_ends_the_refusal() {
     let mut world = group(&[Release::Current; 3], Directories::None);
     let all = [0, 1, 2].map(|node| world.on(node));
     let mut whole = Vec::new();
-    Frame::Report(Box::new(report(rank(0, 0), None))).encode(&mut whole);
+    Frame::Report(Box::new(report(rank(0, 0), None))).encode(Audience::All, &mut whole);
     let mut short = whole.clone();
     Release::V0_6.shorten_report(&mut short);
     world.deliver(&all, &Delivery::Message(all[2], short));
@@ -257,9 +278,55 @@ fn upgrade_all(world: &mut World) {
         }
     }
     for node in 0..world.nodes() as u32 {
+        // A group with a charter leaves out a replica of 0.7.0.
+        if world.hosts.directories == Directories::All {
+            world.end(node);
+        }
         if world.processes.keys().all(|member| member.node != node) {
             world.start(node);
         }
     }
     world.form_rings(vec![1; world.nodes()]);
+}
+
+fn remarks(world: &World, node: u32) -> Vec<Remark> {
+    world.processes[&world.on(node)].protocol.remarks()
+}
+
+#[test]
+fn the_protection_begins_when_the_last_node_is_upgraded_and_the_status_says_so_until_then() {
+    let mut world = group(&[Release::V0_7; 3], Directories::All);
+    for node in 0..2 {
+        restart_as(&mut world, node, Release::Current);
+        assert!(world.update(2));
+        assert_eq!(remarks(&world, 0), [Remark::Unprotected { nodes: (node + 1..3).collect() }]);
+    }
+    world.end(2);
+    assert!(world.update(0));
+    assert_eq!(remarks(&world, 0), [Remark::Unprotected { nodes: vec![2] }]);
+    restart_as(&mut world, 2, Release::Current);
+    assert_eq!((finish(&mut world).len(), remarks(&world, 0)), (16, Vec::new()));
+}
+
+#[test]
+fn a_protected_group_leaves_out_a_replica_of_0_7_0_even_beside_a_stopped_member() {
+    let mut world = group(&[Release::Current; 5], Directories::All);
+    world.process(world.on(3)).is_stopped = true;
+    restart_as(&mut world, 4, Release::V0_7);
+    assert!(world.update(0));
+    assert_eq!(remarks(&world, 0), [Remark::LeftOut(vec![world.on(4)])]);
+    assert!(world.readiness()[4].is_err() && state(&world, 4).is_empty());
+    restart_as(&mut world, 4, Release::Current);
+    assert_eq!(finish(&mut world).len(), 8);
+}
+
+#[test]
+fn a_foreign_directory_does_not_harm_a_group_during_its_upgrade() {
+    let mut world = group(&[Release::V0_7, Release::Current, Release::Current], Directories::All);
+    world.put_foreign_directory(2, 1);
+    assert!(world.update(0));
+    assert_eq!(world.refusals.len(), 1);
+    world.hosts.disks.remove(&2);
+    world.start(2);
+    assert_eq!(finish(&mut world).len(), 8);
 }

@@ -70,6 +70,7 @@ fn play(seed: u64, directories: Directories, extra: Extra) {
     }
     world.start_for_the_first_time();
     world.allows_loss = matches!(extra, Extra::Losses | Extra::NodeChanges);
+    world.hosts.is_attended = true;
     for _ in 0..STEPS {
         if world.dice.below(50) == 0 {
             intervene(&mut world, extra);

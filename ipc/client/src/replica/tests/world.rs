@@ -15,9 +15,10 @@ use super::hosts::{Directories, DiskWork, Hosts};
 use super::older::Release;
 use super::operator::{Nodelist, Nodelists};
 use super::trace;
+use crate::replica::disk::Opened;
 use crate::replica::model::current::{Current, Outcome};
 use crate::replica::protocol::Protocol;
-use crate::{Error, Loss, Member, OnLoss, ReplicaOptions, Result, Stamp, Version};
+use crate::{Error, Found, Loss, Member, OnLoss, ReplicaOptions, Result, Stamp, Version};
 
 #[derive(Clone)]
 pub enum Delivery {
@@ -54,9 +55,13 @@ pub struct Process {
     pub held: Vec<u8>,
     /// Whether its application was told of a `Loss::Discards` since the replica was last ready.
     pub is_warned: bool,
+    /// Whether a directory of the process has had `held`.
+    pub has_logged: bool,
     /// Whether the replica has been ready at least once.
     pub has_recovered: bool,
     pub is_stopped: bool,
+    /// Whether it runs beside its node's replica, without a directory.
+    pub is_tool: bool,
     /// The callback that panics at its next call, provided that the process may crash then.
     pub panics_in: Option<Callback>,
 }
@@ -103,6 +108,11 @@ pub struct World {
     /// Whether replicas have reported a loss while other nodes could be a majority of another nodelist. Two histories
     /// can then go on side by side, and neither has the other's updates.
     pub has_rivals: bool,
+    /// Whether an operator has made a mistake that the present replicas may be unable to recognize. A history can then
+    /// fork, and only the replicas that have applied its lost branch can report that.
+    pub may_fork: bool,
+    /// The nodes whose directories were refused, and the errors.
+    pub refusals: Vec<(u32, String)>,
     pub nodelists: Nodelists,
     pub hosts: Hosts,
     /// The initial states that count, for the next process on each node.
@@ -123,7 +133,7 @@ pub struct World {
     /// The state that the application on each node has saved.
     saved: BTreeMap<u32, (History, Version)>,
     /// The source of unique pids and update values.
-    counter: u32,
+    pub counter: u32,
     /// The longest sequence of updates that any replica has applied. It is kept current only while `allows_loss` is
     /// false.
     pub applied: Vec<u8>,
@@ -169,6 +179,8 @@ impl World {
             now: Instant::now(),
             allows_loss: false,
             has_rivals: false,
+            may_fork: false,
+            refusals: Vec::new(),
             nodelists: Nodelists::new(nodes),
             hosts: Hosts::new(directories),
             initial_states: BTreeMap::new(),
@@ -221,8 +233,11 @@ impl World {
     pub fn deliver(&mut self, members: &[Member], delivery: &Delivery) {
         for member in members {
             let mut delivery = delivery.clone();
-            if let (Delivery::Message(sender, bytes), Release::Current) = (&mut delivery, self.started[member]) {
-                self.started[sender].shorten_report(bytes);
+            if let Delivery::Message(sender, bytes) = &mut delivery {
+                let is_read = self.started[member].receive(self.started[sender], bytes);
+                if !is_read {
+                    continue;
+                }
             }
             self.process(*member).events.push_back(delivery);
         }
@@ -246,10 +261,24 @@ impl World {
     /// down.
     pub fn start(&mut self, node: u32) {
         let Some(listed) = self.nodelists.active(node).cloned() else { return };
-        // A node with a directory has one replica.
-        if self.hosts.directories != Directories::None && self.processes.keys().any(|member| member.node == node) {
+        // A directory has one replica.
+        let is_taken = |(member, process): (&Member, &Process)| member.node == node && !process.is_tool;
+        if self.hosts.directories != Directories::None && self.processes.iter().any(is_taken) {
             return;
         }
+        let opened = self.open_directory(node);
+        self.spawn(node, listed, opened);
+    }
+
+    /// Starts a further process on a node, which has no directory.
+    pub fn start_tool(&mut self, node: u32) -> Option<Member> {
+        let listed = self.nodelists.active(node).cloned()?;
+        let member = self.spawn(node, listed, None);
+        self.process(member).is_tool = true;
+        Some(member)
+    }
+
+    fn spawn(&mut self, node: u32, listed: Nodelist, opened: Option<Opened>) -> Member {
         self.counter += 1;
         let member = Member { node, pid: self.counter };
         let (loss_sender, losses) = mpsc::channel();
@@ -265,16 +294,16 @@ impl World {
                 None => (History::default(), options),
             },
         };
-        let opened = self.open_directory(node);
         let options = if opened.is_some() { options.directory("simulated") } else { options };
         let options = ReplicaOptions { lease: self.lease, ..options };
         // The clocks of the nodes are far apart.
         let clock = (u64::from(self.counter) + 100 * u64::from(node)) << 32;
         let mut protocol = Protocol::new(member, u64::from(self.counter) << 32, clock, options);
         let mut current = protocol.wrap_state(state);
+        let has_logged = opened.as_ref().is_some_and(|opened| opened.found == Found::Intact);
         let disk = opened.map(|opened| DiskWork::recover(opened, &mut protocol, &mut current, self.now));
         let held = current.state.bytes.clone();
-        let release = self.releases.get(&node).copied().unwrap_or(Release::Current);
+        let release = self.release_for(node);
         self.started.insert(member, release);
         let process = Process {
             protocol,
@@ -287,14 +316,30 @@ impl World {
             losses,
             held,
             is_warned: false,
+            has_logged,
             has_recovered: false,
             is_stopped: false,
+            is_tool: false,
             panics_in: None,
         };
         self.processes.insert(member, process);
         self.open_calls.insert(member, 0);
         self.announce(self.part(member));
         self.deliver(&[member], &self.ring(node));
+        member
+    }
+
+    /// The release of a process that starts. No earlier release opens a directory that the current one has migrated.
+    fn release_for(&self, node: u32) -> Release {
+        let wanted = self.releases.get(&node).copied().unwrap_or(Release::Current);
+        let Some(disk) = self.hosts.disks.get(&node) else { return wanted };
+        if wanted == Release::Current {
+            disk.mark_migrated();
+        }
+        if disk.is_migrated() {
+            return Release::Current;
+        }
+        wanted
     }
 
     /// Lets an application save its state, if the replica hands it out.
@@ -313,7 +358,7 @@ impl World {
         let others = self.processes.iter().filter(|(other, process)| **other != member && process.has_recovered);
         let keeps_guarantee = self.nodelists.is_majority(&others.map(|(other, _)| other.node).collect());
         let is_free = self.allows_loss || self.hosts.directories == Directories::All;
-        keeps_guarantee || is_free && self.processes.len() > 1
+        keeps_guarantee || is_free && self.processes.keys().any(|other| other.node != member.node)
     }
 
     /// Ends a process if it may crash, and returns whether it has ended.
@@ -385,6 +430,10 @@ impl World {
     /// Lets a process miss all that the others of its partition do for a while. Its ring then ends, and it receives its
     /// own last messages after that gap.
     pub fn isolate(&mut self, deaf: Member) {
+        // The processes of a node share their daemon's events.
+        if self.processes.keys().any(|other| other.node == deaf.node && *other != deaf) {
+            return;
+        }
         let part = self.part(deaf);
         let others = Vec::from_iter(self.members(part).into_iter().filter(|member| *member != deaf));
         for _ in 0..self.dice.below(12) {
@@ -487,7 +536,8 @@ impl World {
     /// Lets a process take at most `events` events, and send at most `space` messages. A stopped process does nothing.
     /// After a panic, the application tries to save its state, and is restarted.
     pub fn run(&mut self, member: Member, events: usize, space: usize) {
-        if self.process(member).is_stopped {
+        // The restart of a node's replica also ends its tools.
+        if self.processes.get(&member).is_none_or(|process| process.is_stopped) {
             return;
         }
         let planned = if self.may_crash(member) { self.processes[&member].panics_in } else { None };
@@ -502,6 +552,9 @@ impl World {
         };
         if let Err(Error::Storage(reason)) = &result {
             return self.on_storage_failure(member, reason);
+        }
+        if let Err(Error::Foreign(reason)) = result {
+            return self.on_refusal(member, reason);
         }
         assert_eq!(result.err(), panicked.map(reason));
         if let Some(callback) = panicked {
@@ -596,6 +649,7 @@ impl World {
         self.end_faults();
         for _ in 0..5 {
             self.pump();
+            self.follow_advice();
             self.now += Duration::from_secs(10_000);
         }
         self.pump();

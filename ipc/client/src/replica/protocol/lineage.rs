@@ -1,0 +1,147 @@
+//! **Rule 6: a directory belongs to one lineage.** Decides which members may take part in a view, and by whose rules.
+//!
+//! Ranks and histories order only logs that majorities have handed on to each other. Any other log would win or lose by
+//! the accident of its clock, so the lineage is decided first, and by the number of nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::cluster::Cluster;
+use super::guarantee;
+use crate::replica::model::report::{self, Report, Reports};
+use crate::replica::public::{Stamp, Wait};
+use crate::{Error, Member};
+
+/// The rules by which a view forms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rules {
+    /// A member of release 0.7.0 must compute the same view.
+    Previous,
+    /// The group has no charter yet.
+    Plain,
+    Chartered,
+}
+
+pub struct Admission {
+    pub rules: Rules,
+    /// The reports of the participants. Those of another lineage are without their logs.
+    pub reports: Reports,
+    /// The cluster, without the members for which the view does not wait.
+    pub cluster: Cluster,
+    /// The members that must stop, and why.
+    pub refused: BTreeMap<Member, Error>,
+    /// The members of release 0.7.0 that cannot take part.
+    pub left_out: Vec<Member>,
+}
+
+/// The reports of one lineage.
+struct Camp<'a> {
+    lineage: u64,
+    nodes: BTreeSet<u32>,
+    best: &'a Report,
+}
+
+pub fn admit(all: &Reports, cluster: &Cluster) -> Result<Admission, Wait> {
+    let has_previous = all.values().any(|report| report.account.is_none());
+    let rules = if has_previous { Rules::Previous } else { Rules::Plain };
+    let refused = BTreeMap::new();
+    let mut admission =
+        Admission { rules, reports: all.clone(), cluster: cluster.clone(), refused, left_out: Vec::new() };
+    let has_only_directories = !has_previous && all.values().all(|report| report.has_directory);
+    if !has_only_directories && !all.values().any(Report::is_chartered) {
+        return Ok(admission);
+    }
+    let Some(winner) = prevailing(all, cluster)? else { return Ok(admission) };
+    let of_winner = |report: &Report| report.lineage() == Some(winner.lineage);
+    if all.values().any(|report| of_winner(report) && report.is_chartered()) {
+        admission.rules = Rules::Chartered;
+    }
+    for (member, report) in all {
+        if report.account.is_none() && admission.rules == Rules::Chartered {
+            admission.left_out.push(*member);
+            admission.exclude(*member);
+        } else if report.lineage().is_some() && !of_winner(report) {
+            admission.take_stranger(*member, report, &winner);
+        }
+    }
+    Ok(admission)
+}
+
+impl Admission {
+    /// Decides on a member of another lineage. It may follow the winner if it has nothing to lose. A replica in memory
+    /// has no files to keep, so its loss handler decides.
+    fn take_stranger(&mut self, member: Member, report: &Report, winner: &Camp<'_>) {
+        if self.rules == Rules::Previous && !report.is_chartered() {
+            return;
+        }
+        let would_lose = report.has_directory && !winner.best.has_updates_of(report, &report.version);
+        // Its reports would keep any member of release 0.7.0 out of the group.
+        let brings_charter = report.is_chartered() && self.rules != Rules::Chartered;
+        if would_lose || brings_charter {
+            self.refused.insert(member, refusal(report.version.stamp(), winner));
+            self.exclude(member);
+        } else if let Some(report) = self.reports.get_mut(&member) {
+            report.withdraw_log();
+        }
+    }
+
+    fn exclude(&mut self, member: Member) {
+        self.reports.remove(&member);
+        // To release 0.7.0, a member with a charter is a silent one.
+        if self.rules != Rules::Previous {
+            self.cluster.members.retain(|other| *other != member);
+        }
+    }
+}
+
+/// The lineage that the view continues. `None` if no member has one.
+fn prevailing<'a>(all: &'a Reports, cluster: &Cluster) -> Result<Option<Camp<'a>>, Wait> {
+    let mut camps = camps(all);
+    // A lineage without updates yields, as a history does.
+    if camps.iter().any(|camp| camp.best.has_data()) {
+        camps.retain(|camp| camp.best.has_data());
+    }
+    if camps.len() <= 1 {
+        return Ok(camps.pop());
+    }
+    let has_majority = |camp: &Camp<'_>| {
+        let configured = guarantee::configured_set(all, camp.best, cluster);
+        configured.is_majority(configured.count(&camp.nodes))
+    };
+    if let Some(place) = camps.iter().position(has_majority) {
+        return Ok(Some(camps.swap_remove(place)));
+    }
+    let listed =
+        Vec::from_iter(camps.iter().map(|camp| (camp.best.version.stamp(), Vec::from_iter(camp.nodes.clone()))));
+    camps.retain(|camp| costs_nothing(camp, all));
+    let latest = camps.into_iter().max_by_key(|camp| camp.best.version.recency());
+    latest.map(Some).ok_or(Wait::Lineages(listed))
+}
+
+fn camps(all: &Reports) -> Vec<Camp<'_>> {
+    let mut camps = Vec::new();
+    for lineage in BTreeSet::from_iter(all.values().filter_map(Report::lineage)) {
+        let mut own = all.clone();
+        own.retain(|_, report| report.lineage() == Some(lineage));
+        let Some((best, _)) = report::latest(&own) else { continue };
+        let counted = own.iter().filter(|(_, report)| report.has_directory || !report.is_chartered());
+        camps.push(Camp { lineage, nodes: counted.map(|(member, _)| member.node).collect(), best: &all[&best] });
+    }
+    camps
+}
+
+/// Whether this lineage has all updates in the directories of the others.
+fn costs_nothing(camp: &Camp<'_>, all: &Reports) -> bool {
+    let mut others = all.values().filter(|it| it.has_directory && it.has_data() && it.lineage() != Some(camp.lineage));
+    others.all(|other| camp.best.has_updates_of(other, &other.version))
+}
+
+fn refusal(own: Stamp, winner: &Camp<'_>) -> Error {
+    let theirs = winner.best.version.stamp();
+    let nodes = Vec::from_iter(winner.nodes.iter().map(u32::to_string)).join(" and ");
+    Error::Foreign(format!(
+        "its directory has history {} up to position {}, but the group has history {} up to position {} on node \
+         {nodes}. The directory comes from another cluster, or one of the two has gone on without a majority. Its \
+         files are unchanged. To follow the group, rename the directory and start the replica again",
+        own.history, own.position, theirs.history, theirs.position
+    ))
+}
