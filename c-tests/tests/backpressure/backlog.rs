@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use c_tests::compile::source;
-use c_tests::lab::Engine::{Corosync, Evensong};
+use c_tests::lab::Engine::Evensong;
 use c_tests::lab::DEEP_QUEUE;
 use c_tests::{compile, Against};
 
@@ -14,18 +14,17 @@ use crate::{assert_undisturbed, defaults, ring, TIMEOUT};
 const CS_ERR_NOT_EXIST: u64 = 12;
 const CS_ERR_NO_RESOURCES: u64 = 18;
 
+/// The backlog takes 6 s to send. Only evensong's libraries let a call overtake it. With corosync's, the call waits
+/// until the daemon has accepted the messages before it, and that time depends on the link's rate.
 #[test]
 #[cfg_attr(not(feature = "timed"), ignore = "needs an idle host: make test-timed")]
 fn timed_no_call_waits_a_second_behind_queued_messages() {
-    for engine in [Evensong, Corosync] {
-        let Some(lab) = ring(&[engine; 2], defaults()) else { return };
-        let [mut sender, _reader] = pair(&lab, 10);
-        sender.queue(BACKLOG);
-        for call in ["query", "leave", "finalize"] {
-            let done = sender.run(call);
-            let may_refuse = engine == Corosync && done.result == CS_ERR_TRY_AGAIN;
-            assert!(done.milliseconds < 1000 && (done.result == CS_OK || may_refuse), "{engine:?}, {call}: {done:?}");
-        }
+    let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
+    let [mut sender, _reader] = pair(&lab, 10);
+    sender.queue(BACKLOG);
+    for call in ["query", "leave", "finalize"] {
+        let done = sender.run(call);
+        assert!(done.milliseconds < 1000 && done.result == CS_OK, "{call}: {done:?}");
     }
 }
 
