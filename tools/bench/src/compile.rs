@@ -29,6 +29,9 @@ pub const STATIC_EVS: &str = "evsbench-static";
 /// The program that needs libevensong_replica, which a baseline build may lack.
 pub const REPLICA: &str = "replicabench";
 
+/// The program that needs all libraries of corosync 3.
+pub const CALLS: &str = "callbench";
+
 /// The benchmark's client for the Rust crate and for etcd.
 pub const RUST_CLIENT: &str = "evensong-updatebench";
 
@@ -61,7 +64,12 @@ pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Res
         (Headers::Staged(usr), None) => {
             command.arg("-I").arg(usr.join("include")).arg("-L").arg(usr.join("lib"));
             command.args(["-lcpg", "-levs", "-lcorosync_common"]);
-            command.args((name == REPLICA).then_some("-levensong_replica"));
+            if name == REPLICA {
+                command.arg("-levensong_replica");
+            }
+            if name == CALLS {
+                command.args(["-lcmap", "-lcfg", "-lquorum", "-lvotequorum"]);
+            }
         }
         (Headers::None(options), _) => {
             command.args(options);

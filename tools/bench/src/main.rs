@@ -8,6 +8,7 @@
 
 mod advantage;
 mod bare;
+mod calls;
 mod chat;
 mod client;
 mod cluster;
@@ -78,8 +79,8 @@ struct Cli {
     /// Run only these sections
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Section>,
-    /// In setups, everyday, evs, zc, copy, chat, crate, replica, scale and failover, run only cases with this in their
-    /// name; repeatable
+    /// In setups, everyday, calls, evs, zc, copy, chat, crate, replica, scale and failover, run only cases with this in
+    /// their name; repeatable
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["publish", "update"])]
     case: Vec<String>,
     /// In failover, let a healthy node flood links of 20 Mbit/s, so that the faulty one relays
@@ -87,7 +88,7 @@ struct Cli {
     bulk: bool,
     #[command(flatten)]
     variation: everyday::Variation,
-    /// Also measure this build in setups, everyday, evs and zc: the target/stage of another checkout
+    /// Also measure this build in setups, everyday, calls, evs and zc: the target/stage of another checkout
     #[arg(long, value_name = "DIR")]
     baseline: Option<PathBuf>,
     /// In replica, put the data of the cases on disk below this directory [default: target in the source tree]

@@ -15,6 +15,8 @@ pub enum Section {
     Setups,
     /// transfers, serial writers and light senders on links with delay (not part of a run without options)
     Everyday,
+    /// each function and command, on an idle and a busy host (not part of a run without options)
+    Calls,
     /// evsbench of 2005 on four nodes, and each evs API on one
     Evs,
     /// cpg zero-copy buffers
@@ -56,6 +58,7 @@ impl Section {
         match self {
             Section::Setups => &crate::setups::SPEC,
             Section::Everyday => &crate::everyday::SPEC,
+            Section::Calls => &crate::calls::SPEC,
             Section::Evs => &crate::evs::SPEC,
             Section::Zc => &crate::zc::SPEC,
             Section::Copy => &crate::copy::SPEC,
@@ -83,7 +86,7 @@ impl Section {
         match self {
             Setups | Evs | Zc | Copy | Chat | Resources | Lat | Libqb | Network | Knet => true,
             Section::Crate | Section::Replica | Section::Shaped | Scale | Failover => level >= Level::Publish,
-            Section::Everyday => level != Level::Default,
+            Section::Everyday | Section::Calls => level != Level::Default,
             Cpg => level != Level::Publish,
             _ => matches!(level, Level::Quick | Level::Full),
         }
