@@ -21,7 +21,7 @@ use super::wire::{Body, Data, Packet, Rejected, DATA_HEADER, HEADER_MAX};
 use super::{OpenedPacket, Overhead, Protection, FRAME_MAX, LINKS_MAX};
 use crate::debug::LinkEvent;
 use crate::run::Run;
-use crate::stats::knet::{DropCounters, KnetStats, LinkCounters};
+use crate::stats::knet::{DropCounters, KnetStats, LinkCounters, Peers};
 use crate::time::{Instant, Span};
 use crate::wire::frame::{FrameHeader, FrameType};
 use crate::wire::status::{is_status, Mark};
@@ -467,8 +467,19 @@ impl Engine {
 
     /// The counters, apart from those of encryption and compression.
     pub fn stats(&self) -> KnetStats {
+        self.stats_of(Peers::All)
+    }
+
+    /// The same with only the links to these peers.
+    pub fn stats_of(&self, peers: Peers) -> KnetStats {
+        let hosts = match peers {
+            Peers::All => &self.hosts[..],
+            Peers::One(node) => self.index(node).map_or(&[][..], |index| &self.hosts[index..=index]),
+            Peers::None => &[],
+        };
         let counters = |link: &Link| LinkCounters { quality: link.quality.summary(), ..link.counters };
-        let links = self.all_links().map(|link| (link.path.node, link.path.link, counters(link))).collect();
+        let selected = hosts.iter().flat_map(|host| &host.links);
+        let links = selected.map(|link| (link.path.node, link.path.link, counters(link))).collect();
         KnetStats { links, dropped: self.dropped, ..KnetStats::default() }
     }
 

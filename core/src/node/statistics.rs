@@ -32,13 +32,15 @@ impl Statistics {
 
     /// Updates the ring's keys that start with `prefix`.
     pub fn update(&self, prefix: &str, maps: &mut Maps, shared: &Shared) {
-        let all = self.ring_keys.all(&self.current(shared));
-        set_keys(maps, all.into_iter().filter(|(key, _)| key.starts_with(prefix)));
+        for (key, value) in self.ring_keys.all(&self.current(shared)) {
+            if key.starts_with(prefix) {
+                maps.stats.put(key, value);
+            }
+        }
     }
 
     /// Updates or clears the keys that a request concerns. `stats_map` is true if its client uses the statistics map.
     pub fn before_request(&mut self, request: &Request, stats_map: bool, maps: &mut Maps, shared: &mut Shared) {
-        let stats = self.current(shared);
         match (stats_map, request) {
             (false, Request::Get { key }) => {
                 if let Some(value) = shared.traffic.value(key) {
@@ -47,13 +49,15 @@ impl Statistics {
             }
             (false, Request::IterationStart { prefix }) => shared.traffic.show(prefix, &mut maps.config),
             (true, Request::Get { key }) => {
-                set_keys(maps, self.ring_keys.value(key, &stats).map(|value| (key.clone(), value)));
+                if let Some(value) = self.ring_keys.value(key, &self.current(shared)) {
+                    maps.stats.put(key, value);
+                }
             }
-            (true, Request::IterationStart { .. }) => self.update("", maps, shared),
+            (true, Request::IterationStart { prefix }) => self.update(prefix, maps, shared),
             (true, Request::Set { key, .. }) => {
                 let Some(cleared) = cleared_by(key) else { return };
                 if cleared.totem {
-                    self.ring_keys.clear(stats);
+                    self.ring_keys.clear(self.current(shared));
                     self.meter.restart_averages();
                 }
                 if cleared.schedmiss {

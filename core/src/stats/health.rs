@@ -20,7 +20,7 @@ pub fn diagnosis_keys(subject: &str) -> [String; 2] {
 
 /// Returns true if `prefix`, which may be a whole key, could select a key under `stats.health`.
 pub fn overlaps(prefix: &str) -> bool {
-    prefix.starts_with(PREFIX) || PREFIX.starts_with(prefix)
+    super::selection::overlaps(prefix, PREFIX)
 }
 
 /// All keys with their values.

@@ -47,60 +47,62 @@ impl RingStatsKeys {
 
     /// The value of one key.
     pub fn value(&self, key: &str, stats: &Stats) -> Option<Value> {
-        is_ring_stats_key(key)
-            .then(|| self.all(stats).into_iter().find(|(other, _)| other == key))?
-            .map(|(_, value)| value)
+        if !is_ring_stats_key(key) {
+            return None;
+        }
+        let (_, value) = self.all(stats).into_iter().find(|(other, _)| *other == key)?;
+        Some(value)
     }
 
     /// All keys with their values.
-    pub fn all(&self, stats: &Stats) -> Vec<(String, Value)> {
+    pub fn all(&self, stats: &Stats) -> [(&'static str, Value); 37] {
         let base = &self.base;
         let (now, before) = (&stats.ring, &base.ring);
         let ms = |span: Span| Value::U32((span.0 / 1_000_000) as u32);
-        // Both build a key under `stats.srp`: `long` for a 64-bit number, and `own` for a value of another type.
-        let long = |name: &str, value: u64| (format!("stats.srp.{name}"), Value::U64(value));
-        let own = |name: &str, value: Value| (format!("stats.srp.{name}"), value);
-        vec![
-            long("orf_token_tx", stats.sent.token - base.sent.token),
-            long("orf_token_rx", stats.received.token - base.received.token),
-            long("memb_merge_detect_tx", stats.sent.merge_detect - base.sent.merge_detect),
-            long("memb_merge_detect_rx", stats.received.merge_detect - base.received.merge_detect),
-            long("memb_join_tx", stats.sent.join - base.sent.join),
-            long("memb_join_rx", stats.received.join - base.received.join),
-            long("mcast_tx", stats.sent.mcast - base.sent.mcast),
-            long("mcast_retx", now.resent - before.resent),
-            long("mcast_rx", stats.received.mcast - base.received.mcast),
-            long("memb_commit_token_tx", stats.sent.commit_token - base.sent.commit_token),
-            long("memb_commit_token_rx", stats.received.commit_token - base.received.commit_token),
-            long("token_hold_cancel_tx", stats.sent.hold_cancel - base.sent.hold_cancel),
-            long("token_hold_cancel_rx", stats.received.hold_cancel - base.received.hold_cancel),
-            long("operational_entered", now.rings - before.rings),
-            long("operational_token_lost", now.token_lost - before.token_lost),
-            long("gather_entered", now.gathered - before.gathered),
+        [
+            ("stats.srp.orf_token_tx", Value::U64(stats.sent.token - base.sent.token)),
+            ("stats.srp.orf_token_rx", Value::U64(stats.received.token - base.received.token)),
+            ("stats.srp.memb_merge_detect_tx", Value::U64(stats.sent.merge_detect - base.sent.merge_detect)),
+            ("stats.srp.memb_merge_detect_rx", Value::U64(stats.received.merge_detect - base.received.merge_detect)),
+            ("stats.srp.memb_join_tx", Value::U64(stats.sent.join - base.sent.join)),
+            ("stats.srp.memb_join_rx", Value::U64(stats.received.join - base.received.join)),
+            ("stats.srp.mcast_tx", Value::U64(stats.sent.mcast - base.sent.mcast)),
+            ("stats.srp.mcast_retx", Value::U64(now.resent - before.resent)),
+            ("stats.srp.mcast_rx", Value::U64(stats.received.mcast - base.received.mcast)),
+            ("stats.srp.memb_commit_token_tx", Value::U64(stats.sent.commit_token - base.sent.commit_token)),
+            ("stats.srp.memb_commit_token_rx", Value::U64(stats.received.commit_token - base.received.commit_token)),
+            ("stats.srp.token_hold_cancel_tx", Value::U64(stats.sent.hold_cancel - base.sent.hold_cancel)),
+            ("stats.srp.token_hold_cancel_rx", Value::U64(stats.received.hold_cancel - base.received.hold_cancel)),
+            ("stats.srp.operational_entered", Value::U64(now.rings - before.rings)),
+            ("stats.srp.operational_token_lost", Value::U64(now.token_lost - before.token_lost)),
+            ("stats.srp.gather_entered", Value::U64(now.gathered - before.gathered)),
             // Gather has no token that could be lost.
-            long("gather_token_lost", 0),
-            long("commit_entered", now.committed - before.committed),
-            long("commit_token_lost", now.commit_lost - before.commit_lost),
-            long("recovery_entered", now.recovered - before.recovered),
-            long("recovery_token_lost", now.recovery_lost - before.recovery_lost),
-            long("consensus_timeouts", now.disagreed - before.disagreed),
-            long("rx_msg_dropped", now.bad_frames + now.foreign - before.bad_frames - before.foreign),
-            long("time_since_token_last_received", stats.since_token.0 / 1_000_000),
-            own("continuous_gather", Value::U32(now.consecutive_gathers)),
+            ("stats.srp.gather_token_lost", Value::U64(0)),
+            ("stats.srp.commit_entered", Value::U64(now.committed - before.committed)),
+            ("stats.srp.commit_token_lost", Value::U64(now.commit_lost - before.commit_lost)),
+            ("stats.srp.recovery_entered", Value::U64(now.recovered - before.recovered)),
+            ("stats.srp.recovery_token_lost", Value::U64(now.recovery_lost - before.recovery_lost)),
+            ("stats.srp.consensus_timeouts", Value::U64(now.disagreed - before.disagreed)),
+            ("stats.srp.rx_msg_dropped", Value::U64(now.bad_frames + now.foreign - before.bad_frames - before.foreign)),
+            ("stats.srp.time_since_token_last_received", Value::U64(stats.since_token.0 / 1_000_000)),
+            ("stats.srp.continuous_gather", Value::U32(now.consecutive_gathers)),
             // Always 0, because the transport counts and logs failed sends itself.
-            own("continuous_sendmsg_failures", Value::U32(0)),
-            own("firewall_enabled_or_nic_failure", Value::U8(u8::from(now.consecutive_gathers > FAILED_GATHERS_MAX))),
-            own("mtt_rx_token", ms(stats.token_rotation)),
-            own("avg_token_workload", ms(stats.token_hold)),
-            own("avg_backlog_calc", Value::U32(stats.backlog)),
-            ("stats.pg.msg_queue_avail".to_owned(), Value::U32(stats.queue_free)),
+            ("stats.srp.continuous_sendmsg_failures", Value::U32(0)),
+            (
+                "stats.srp.firewall_enabled_or_nic_failure",
+                Value::U8(u8::from(now.consecutive_gathers > FAILED_GATHERS_MAX)),
+            ),
+            ("stats.srp.mtt_rx_token", ms(stats.token_rotation)),
+            ("stats.srp.avg_token_workload", ms(stats.token_hold)),
+            ("stats.srp.avg_backlog_calc", Value::U32(stats.backlog)),
+            ("stats.pg.msg_queue_avail", Value::U32(stats.queue_free)),
             // Evensong never reserves queue space: a message is queued when it is accepted.
-            ("stats.pg.msg_reserved".to_owned(), Value::U32(0)),
-            (TOKEN_ROTATION.to_owned(), Value::U64(stats.token_rotation.0)),
-            ("stats.window.bytes".to_owned(), Value::U64(stats.window.bytes)),
-            ("stats.window.frames".to_owned(), Value::U32(stats.window.frames)),
-            ("stats.window.relayed".to_owned(), Value::U8(stats.window.relayed.into())),
-            ("stats.window.visit_frames".to_owned(), Value::U32(stats.window.visit_frames)),
+            ("stats.pg.msg_reserved", Value::U32(0)),
+            (TOKEN_ROTATION, Value::U64(stats.token_rotation.0)),
+            ("stats.window.bytes", Value::U64(stats.window.bytes)),
+            ("stats.window.frames", Value::U32(stats.window.frames)),
+            ("stats.window.relayed", Value::U8(stats.window.relayed.into())),
+            ("stats.window.visit_frames", Value::U32(stats.window.visit_frames)),
         ]
     }
 }

@@ -2,10 +2,21 @@
 
 use evensong_proto::ids::{LinkId, NodeId};
 
-/// A snapshot of all counters since they were last cleared.
+/// The peers whose links a snapshot has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Peers {
+    /// Every peer.
+    All,
+    /// This peer, if it is configured.
+    One(NodeId),
+    /// No peer, so the snapshot has only the counters that belong to no link.
+    None,
+}
+
+/// A snapshot of the counters since they were last cleared.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KnetStats {
-    /// Each link to each peer.
+    /// Each link to each of the selected [`Peers`].
     pub links: Vec<(NodeId, LinkId, LinkCounters)>,
     /// Encryption and compression.
     pub handle: HandleCounters,

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use evensong_proto::ids::{LinkId, NodeId};
 use evensong_proto::Value;
 
-use super::knet::{DropCounters, HandleCounters, KnetStats, LinkCounters, LinkQuality, PacketCounters};
+use super::knet::{DropCounters, HandleCounters, KnetStats, LinkCounters, LinkQuality, PacketCounters, Peers};
+use super::selection::{self, overlaps, Values};
 use crate::input::MapEdit;
 use crate::links::Link;
 use crate::map::Map;
@@ -18,9 +19,7 @@ const LINKS: &str = "stats.knet.node";
 const HANDLE: &str = "stats.knet.handle.";
 const DROPPED: &str = "stats.network.dropped.";
 /// Not under [`KNET`], which has exactly the keys of corosync.
-const QUALITY: &str = "stats.network.quality.";
-
-type Values = Vec<(String, Value)>;
+const QUALITY: &str = "stats.network.quality.node";
 
 /// Creates and removes keys to match `links`, and sets each link's state. `own` is this node. A link gets no keys if
 /// its transport sends no pings (`connected` is `None`).
@@ -32,7 +31,7 @@ pub fn show(own: NodeId, links: &[Link], map: &mut Map) {
     let shown: BTreeMap<String, &Link> = monitored.rev().map(|link| (prefix(link.node, number(link)), link)).collect();
     let is_stale = |key: &&str| shown.is_empty() || link_prefix(key).is_some_and(|link| !shown.contains_key(link));
     let mut stale: Vec<String> = map.iter(KNET).map(|(key, _)| key).filter(is_stale).map(str::to_owned).collect();
-    let has_no_link = |key: &&str| is_stale(&key.replacen(QUALITY, KNET, 1).as_str());
+    let has_no_link = |key: &&str| is_stale(&key.replacen(QUALITY, LINKS, 1).as_str());
     stale.extend(map.iter(QUALITY).map(|(key, _)| key).filter(has_no_link).map(str::to_owned));
     for key in stale {
         map.remove(&key);
@@ -61,31 +60,24 @@ pub fn show_state(link: &Link, map: &mut Map) {
 
 fn of_state(link: &Link) -> Values {
     vec![
-        ("enabled".to_owned(), Value::U8(link.enabled.into())),
-        ("connected".to_owned(), Value::U8((link.connected == Some(true)).into())),
-        ("mtu".to_owned(), Value::U32(link.mtu.unwrap_or_default())),
+        ("enabled", Value::U8(link.enabled.into())),
+        ("connected", Value::U8((link.connected == Some(true)).into())),
+        ("mtu", Value::U32(link.mtu.unwrap_or_default())),
     ]
 }
 
 /// Edits that update the counters whose keys start with `wanted`. Calls `fetch` only if that prefix can select a key of
-/// the transport.
-pub fn refresh(wanted: &str, fetch: impl FnOnce() -> Option<KnetStats>) -> Vec<MapEdit> {
-    let covers = |prefix: &str| prefix.starts_with(wanted) || wanted.starts_with(prefix);
-    let Some(stats) = [KNET, DROPPED, QUALITY].into_iter().any(covers).then(fetch).flatten() else { return Vec::new() };
-    let mut edits = Vec::new();
-    let mut add = |prefix: &str, values: &dyn Fn() -> Values| {
-        if covers(prefix) {
-            let keys = values().into_iter().map(|(name, value)| (format!("{prefix}{name}"), value));
-            let keys = keys.filter(|(key, _)| key.starts_with(wanted));
-            edits.extend(keys.map(|(key, value)| MapEdit::SetStat { key, value }));
-        }
-    };
-    add(HANDLE, &|| of_handle(&stats.handle));
-    add(DROPPED, &|| of_drops(&stats.dropped));
-    let only = node_of(wanted);
-    for (node, link, counters) in stats.links.iter().filter(|(node, ..)| only.is_none_or(|only| only == *node)) {
-        add(&prefix(*node, *link), &|| of_link(counters));
-        add(&quality_prefix(*node, *link), &|| of_quality(counters));
+/// the transport, and only for the peers that it can select.
+pub fn refresh(wanted: &str, fetch: impl FnOnce(Peers) -> Option<KnetStats>) -> Vec<MapEdit> {
+    if ![KNET, DROPPED, QUALITY].iter().any(|prefix| overlaps(wanted, prefix)) {
+        return Vec::new();
+    }
+    let Some(stats) = fetch(peers_of(wanted)) else { return Vec::new() };
+    let mut edits = selection::edits(wanted, HANDLE, || of_handle(&stats.handle));
+    edits.extend(selection::edits(wanted, DROPPED, || of_drops(&stats.dropped)));
+    for (node, link, counters) in &stats.links {
+        edits.extend(selection::edits(wanted, &prefix(*node, *link), || of_link(counters)));
+        edits.extend(selection::edits(wanted, &quality_prefix(*node, *link), || of_quality(counters)));
     }
     edits
 }
@@ -96,18 +88,26 @@ fn prefix(node: NodeId, link: LinkId) -> String {
 
 /// The start of the keys that describe the quality of a link.
 fn quality_prefix(node: NodeId, link: LinkId) -> String {
-    format!("{QUALITY}node{}.link{}.", node.0, link.0)
+    format!("{QUALITY}{}.link{}.", node.0, link.0)
 }
 
 /// The [`prefix`] with which a link's key starts. Returns `None` if `key` is not under `stats.knet.node`.
 fn link_prefix(key: &str) -> Option<&str> {
-    key.rfind('.').filter(|_| key.starts_with(LINKS)).map(|dot| &key[..=dot])
+    if !key.starts_with(LINKS) {
+        return None;
+    }
+    key.rfind('.').map(|dot| &key[..=dot])
 }
 
-/// The node that a key or prefix under `stats.knet.node` selects. Returns `None` unless `key` continues with a node id
-/// and a dot, because a prefix without that dot can select several nodes.
-fn node_of(key: &str) -> Option<NodeId> {
-    key.strip_prefix(LINKS)?.split_once('.')?.0.parse().ok().map(NodeId)
+/// The peers whose keys can start with `wanted`. A node id selects one peer only if a dot follows it, because it could
+/// otherwise be the start of several ids.
+fn peers_of(wanted: &str) -> Peers {
+    if !overlaps(wanted, LINKS) && !overlaps(wanted, QUALITY) {
+        return Peers::None;
+    }
+    let from_id = wanted.strip_prefix(LINKS).or(wanted.strip_prefix(QUALITY));
+    let Some((id, _)) = from_id.and_then(|rest| rest.split_once('.')) else { return Peers::All };
+    id.parse().map_or(Peers::None, |id| Peers::One(NodeId(id)))
 }
 
 fn set(map: &mut Map, prefix: &str, values: Values) {
@@ -117,12 +117,26 @@ fn set(map: &mut Map, prefix: &str, values: Values) {
 }
 
 fn named<T>(kind: fn(T) -> Value, values: impl IntoIterator<Item = (&'static str, T)>) -> Values {
-    values.into_iter().map(|(name, value)| (name.to_owned(), kind(value))).collect()
+    values.into_iter().map(|(name, value)| (name, kind(value))).collect()
+}
+
+/// The values of one type of datagram. This is a macro so that the names are built at compile time.
+macro_rules! of_packets {
+    ($kind:literal, $packets:expr) => {
+        [
+            (concat!("tx_", $kind, "_packets"), Value::U64($packets.tx_packets)),
+            (concat!("tx_", $kind, "_bytes"), Value::U64($packets.tx_bytes)),
+            (concat!("rx_", $kind, "_packets"), Value::U64($packets.rx_packets)),
+            (concat!("rx_", $kind, "_bytes"), Value::U64($packets.rx_bytes)),
+            (concat!("tx_", $kind, "_errors"), Value::U32($packets.tx_errors as u32)),
+            (concat!("tx_", $kind, "_retries"), Value::U32($packets.tx_retries as u32)),
+        ]
+    };
 }
 
 fn of_link(link: &LinkCounters) -> Values {
-    let kinds = [("data", &link.data), ("ping", &link.ping), ("pong", &link.pong), ("pmtu", &link.pmtu)];
-    let total = |counter: fn(&PacketCounters) -> u64| kinds.iter().map(|(_, packets)| counter(packets)).sum();
+    let kinds = [&link.data, &link.ping, &link.pong, &link.pmtu];
+    let total = |counter: fn(&PacketCounters) -> u64| kinds.into_iter().map(counter).sum();
     let totals = [
         ("tx_total_packets", total(|packets| packets.tx_packets)),
         ("tx_total_bytes", total(|packets| packets.tx_bytes)),
@@ -142,16 +156,10 @@ fn of_link(link: &LinkCounters) -> Values {
     ];
     let mut values = named(Value::U64, totals);
     values.extend(named(Value::U32, health));
-    for (kind, packets) in kinds {
-        values.extend([
-            (format!("tx_{kind}_packets"), Value::U64(packets.tx_packets)),
-            (format!("tx_{kind}_bytes"), Value::U64(packets.tx_bytes)),
-            (format!("rx_{kind}_packets"), Value::U64(packets.rx_packets)),
-            (format!("rx_{kind}_bytes"), Value::U64(packets.rx_bytes)),
-            (format!("tx_{kind}_errors"), Value::U32(packets.tx_errors as u32)),
-            (format!("tx_{kind}_retries"), Value::U32(packets.tx_retries as u32)),
-        ]);
-    }
+    values.extend(of_packets!("data", link.data));
+    values.extend(of_packets!("ping", link.ping));
+    values.extend(of_packets!("pong", link.pong));
+    values.extend(of_packets!("pmtu", link.pmtu));
     values
 }
 
@@ -160,7 +168,7 @@ fn of_quality(link: &LinkCounters) -> Values {
     let numbers =
         [("round_trip_us", round_trip_us), ("loss_percent", loss_percent), ("impaired_count", link.impaired_count)];
     let mut values = named(Value::U32, numbers);
-    values.push(("condition".to_owned(), Value::text(condition.name())));
+    values.push(("condition", Value::text(condition.name())));
     values
 }
 
@@ -170,20 +178,22 @@ fn of_handle(handle: &HandleCounters) -> Values {
         ("tx_crypt_byte_overhead", handle.tx_crypt_byte_overhead),
         ("rx_crypt_packets", handle.rx_crypt_packets),
         ("tx_uncompressed_packets", handle.tx_uncompressed_packets),
+        ("tx_compressed_packets", handle.tx_compressed.packets),
+        ("tx_compressed_original_bytes", handle.tx_compressed.original_bytes),
+        ("tx_compressed_size_bytes", handle.tx_compressed.size_bytes),
+        ("rx_compressed_packets", handle.rx_compressed.packets),
+        ("rx_compressed_original_bytes", handle.rx_compressed.original_bytes),
+        ("rx_compressed_size_bytes", handle.rx_compressed.size_bytes),
+    ];
+    let times = [
+        (["tx_crypt_time_min", "tx_crypt_time_max", "tx_crypt_time_ave"], handle.tx_crypt_time),
+        (["rx_crypt_time_min", "rx_crypt_time_max", "rx_crypt_time_ave"], handle.rx_crypt_time),
+        (["tx_compress_time_min", "tx_compress_time_max", "tx_compress_time_ave"], handle.tx_compressed.time),
+        (["rx_compress_time_min", "rx_compress_time_max", "rx_compress_time_ave"], handle.rx_compressed.time),
     ];
     let mut values = named(Value::U64, counts);
-    for (way, crypt_time, compressed) in
-        [("tx", handle.tx_crypt_time, handle.tx_compressed), ("rx", handle.rx_crypt_time, handle.rx_compressed)]
-    {
-        values.extend([
-            (format!("{way}_compressed_packets"), Value::U64(compressed.packets)),
-            (format!("{way}_compressed_original_bytes"), Value::U64(compressed.original_bytes)),
-            (format!("{way}_compressed_size_bytes"), Value::U64(compressed.size_bytes)),
-        ]);
-        for (what, time) in [("crypt", crypt_time), ("compress", compressed.time)] {
-            let summary = ["min", "max", "ave"].into_iter().zip(time.summary());
-            values.extend(summary.map(|(kind, nanos)| (format!("{way}_{what}_time_{kind}"), Value::U64(nanos))));
-        }
+    for (names, time) in times {
+        values.extend(named(Value::U64, names.into_iter().zip(time.summary())));
     }
     values
 }
@@ -216,11 +226,11 @@ mod tests {
         show(NodeId(1), &[link(1, 3, true), link(2, 3, true), link(20, 3, true)], &mut map);
         assert_eq!(map.get("stats.knet.node1.link0.connected"), Some(&Value::U8(1)));
         map.refresh("stats.knet.node20.link3.rx_data_bytes", Value::U64(7));
-        [2, 20].into_iter().for_each(|node| {
-            set(&mut map, &quality_prefix(NodeId(node), LinkId(3)), of_quality(&LinkCounters::default()))
-        });
+        for node in [2, 20] {
+            set(&mut map, &quality_prefix(NodeId(node), LinkId(3)), of_quality(&LinkCounters::default()));
+        }
         show(NodeId(1), &[link(1, 3, true), link(20, 3, false)], &mut map);
-        assert_eq!(["node2.", "node20."].map(|node| map.iter(&format!("{QUALITY}{node}")).count()), [0, 4]);
+        assert_eq!(["2.", "20."].map(|node| map.iter(&format!("{QUALITY}{node}")).count()), [0, 4]);
         assert_eq!(map.get("stats.knet.node20.link3.rx_data_bytes"), Some(&Value::U64(7)));
         assert_eq!(map.get("stats.knet.node20.link3.connected"), Some(&Value::U8(0)));
         assert_eq!(map.next("stats.knet.node2.", None), None);
@@ -233,12 +243,33 @@ mod tests {
         let packets = PacketCounters { tx_bytes: 5, ..PacketCounters::default() };
         let counters = LinkCounters { data: packets, pong: packets, ..LinkCounters::default() };
         let links = [2, 20].map(|node| (NodeId(node), LinkId(0), counters));
-        let fetch = || Some(KnetStats { links: links.to_vec(), ..KnetStats::default() });
+        let fetch = |_| Some(KnetStats { links: links.to_vec(), ..KnetStats::default() });
         let key = "stats.knet.node2.link0.tx_total_bytes";
         assert_eq!(refresh(key, fetch), [MapEdit::SetStat { key: key.to_owned(), value: Value::U64(10) }]);
         // A link has 36 counters, and the second prefix also selects node 20. The empty prefix selects both links, and
         // also 22 keys under `HANDLE`, 5 under `DROPPED`, and 4 for each link under `QUALITY`.
         assert_eq!(["stats.knet.node2.", "stats.knet.node2", ""].map(|key| refresh(key, fetch).len()), [36, 72, 107]);
-        assert_eq!(refresh("stats.srp.", || unreachable!("not a key of the transport")), []);
+        assert_eq!(refresh("stats.srp.", |_| unreachable!("not a key of the transport")), []);
+    }
+
+    #[test]
+    fn one_statistic_fetches_the_links_of_at_most_one_peer() {
+        for (wanted, expected) in [
+            ("stats.knet.node2.link0.rx_data_bytes", Peers::One(NodeId(2))),
+            ("stats.network.quality.node20.link1.condition", Peers::One(NodeId(20))),
+            ("stats.knet.handle.tx_crypt_packets", Peers::None),
+            ("stats.network.dropped.crypto", Peers::None),
+            ("stats.knet.nodeX.link0.mtu", Peers::None),
+            ("stats.knet.node2", Peers::All),
+            ("stats.network.", Peers::All),
+            ("", Peers::All),
+        ] {
+            let mut fetched = None;
+            refresh(wanted, |peers| {
+                fetched = Some(peers);
+                None
+            });
+            assert_eq!(fetched, Some(expected), "{wanted}");
+        }
     }
 }

@@ -21,7 +21,7 @@ pub fn standing_keys(node: NodeId) -> [String; 3] {
 
 /// Returns true if `prefix`, which may be a whole key, could select a key under `stats.membership`.
 pub fn overlaps(prefix: &str) -> bool {
-    prefix.starts_with(PREFIX) || PREFIX.starts_with(prefix)
+    super::selection::overlaps(prefix, PREFIX)
 }
 
 /// Sets these values in the map, and deletes all other keys under `stats.membership`.

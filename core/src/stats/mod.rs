@@ -6,6 +6,7 @@ mod keys;
 pub mod knet;
 mod links;
 pub mod membership;
+pub mod selection;
 
 pub use self::keys::{cleared_by, is_ring_stats_key, RingStatsKeys, CLEAR, PREFIX, SCHEDMISS, TOKEN_ROTATION};
 pub use self::links::{refresh as refresh_knet, show as show_links, show_state as show_link_state};

@@ -179,7 +179,7 @@ impl Router for RequestRouter<'_> {
         // A request to clear the statistics may precede this read in the same batch.
         self.apply_clear();
         let mut edits = self.outputs.ipc_keys.refresh(prefix, server);
-        edits.extend(refresh_knet(prefix, || self.network.as_ref()?.net.knet_stats()));
+        edits.extend(refresh_knet(prefix, |peers| self.network.as_ref()?.net.knet_stats_of(peers)));
         edits.extend(longest_iteration(prefix, self.outputs.iterations.longest()));
         if HealthKeys::overlap(prefix) {
             let system = Instant::now();

@@ -9,7 +9,7 @@ use evensong_core::links::Link;
 use evensong_core::map::Map;
 use evensong_core::output::{CryptoPhase, LogEvent, SessionStep};
 use evensong_core::run::Run;
-use evensong_core::stats::knet::KnetStats;
+use evensong_core::stats::knet::{KnetStats, Peers};
 use evensong_core::transport::Outbox;
 use evensong_proto::ids::{LinkId, NodeId};
 
@@ -100,6 +100,11 @@ pub trait Transport: AsFd + Debug + Send {
 
     /// knet's counters since they were last cleared; `None` for other transports.
     fn knet_stats(&self) -> Option<KnetStats> {
+        self.knet_stats_of(Peers::All)
+    }
+
+    /// The same with only the links to these peers.
+    fn knet_stats_of(&self, _peers: Peers) -> Option<KnetStats> {
         None
     }
 

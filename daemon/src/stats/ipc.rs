@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use evensong_core::input::MapEdit;
+use evensong_core::stats::selection::{self, overlaps, Values};
 use evensong_proto::ids::ClientId;
 use evensong_proto::Value;
 
@@ -21,16 +22,23 @@ pub struct IpcKeys {
 impl IpcKeys {
     /// Edits that update the keys starting with `wanted`.
     pub fn refresh(&mut self, wanted: &str, server: &Server) -> Vec<MapEdit> {
-        let mut edits: Vec<MapEdit> = set(GLOBAL, totals(server.clients.stats()), wanted).collect();
+        let mut edits = selection::edits(wanted, GLOBAL, || totals(server.clients.stats()));
+        if !overlaps(wanted, SERVICE) && !overlaps(wanted, CLIENTS) {
+            return edits;
+        }
         let only = client_of(wanted);
         for (id, client) in server.clients.iter().filter(|(id, _)| only.is_none_or(|only| only == *id)) {
             let stats = client.stats();
             let prefix = prefix(id, &stats);
-            let library = Some(library_key(id, &stats)).filter(|key| key.starts_with(wanted));
-            if prefix.starts_with(wanted) || wanted.starts_with(&prefix) || library.is_some() {
-                let name = self.process_names.entry(id).or_insert_with(|| crate::sys::process::name(stats.pid));
-                edits.extend(set(&prefix, values(&stats, name), wanted));
-                edits.extend(library.map(|key| MapEdit::SetStat { key, value: Value::text(stats.library) }));
+            let library = library_key(id, &stats);
+            let is_library_wanted = library.starts_with(wanted);
+            if !overlaps(wanted, &prefix) && !is_library_wanted {
+                continue;
+            }
+            let name = self.process_names.entry(id).or_insert_with(|| crate::sys::process::name(stats.pid));
+            edits.extend(selection::edits(wanted, &prefix, || values(&stats, name)));
+            if is_library_wanted {
+                edits.push(MapEdit::SetStat { key: library, value: Value::text(stats.library) });
             }
         }
         edits
@@ -38,7 +46,7 @@ impl IpcKeys {
 
     /// Edits that update the totals.
     pub fn totals(&mut self, server: &Server) -> Vec<MapEdit> {
-        set(GLOBAL, totals(server.clients.stats()), "").collect()
+        selection::edits("", GLOBAL, || totals(server.clients.stats()))
     }
 
     /// Edits that create the keys of a new connection and update the totals.
@@ -53,13 +61,6 @@ impl IpcKeys {
         let keys = values(stats, &name).into_iter().map(|(key, _)| format!("{prefix}{key}"));
         keys.chain([library_key(id, stats)]).map(|key| MapEdit::DeleteStat { key }).collect()
     }
-}
-
-type Values = Vec<(&'static str, Value)>;
-
-fn set<'a>(prefix: &'a str, values: Values, wanted: &'a str) -> impl Iterator<Item = MapEdit> + 'a {
-    let keys = values.into_iter().map(move |(key, value)| (format!("{prefix}{key}"), value));
-    keys.filter(move |(key, _)| key.starts_with(wanted)).map(|(key, value)| MapEdit::SetStat { key, value })
 }
 
 fn totals(stats: Stats) -> Values {

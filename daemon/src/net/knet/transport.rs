@@ -14,7 +14,7 @@ use evensong_core::links::Link;
 use evensong_core::map::Map;
 use evensong_core::output::{CryptoPhase, LogLevel, SessionStep};
 use evensong_core::run::Run;
-use evensong_core::stats::knet::KnetStats;
+use evensong_core::stats::knet::{KnetStats, Peers};
 use evensong_core::time::{Instant as CoreInstant, Span};
 use evensong_core::wire::frame::{ring_of, FrameHeader, FrameType};
 use evensong_core::wire::status::is_status;
@@ -482,8 +482,8 @@ impl Transport for Knet {
         &self.counters.stats
     }
 
-    fn knet_stats(&self) -> Option<KnetStats> {
-        let mut stats = KnetStats { handle: self.counters.handle, ..self.engine.stats() };
+    fn knet_stats_of(&self, peers: Peers) -> Option<KnetStats> {
+        let mut stats = KnetStats { handle: self.counters.handle, ..self.engine.stats_of(peers) };
         stats.dropped.crypto += self.receiver.dropped.crypto;
         stats.dropped.malformed += self.receiver.dropped.malformed;
         Some(stats)
