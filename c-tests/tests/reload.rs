@@ -139,6 +139,33 @@ fn the_last_of_several_overlapping_reloads_wins() {
     assert_eq!(token.run().expect_success().stdout, "totem.token (u32) = 3000\n", "{}", daemon.log());
 }
 
+/// Node 2's reload lasts until the test closes its file, which is a FIFO. The file is then empty, so the reload fails.
+#[test]
+fn the_reload_command_waits_for_a_slow_member_without_polling() {
+    let Some(lab) = lab(2) else { return };
+    let path = lab.node(2).path("/etc/corosync/corosync.conf");
+    let text = std::fs::read(&path).expect("the file exists");
+    std::fs::remove_file(&path).expect("the file exists");
+    nix::unistd::mkfifo(&path, Mode::S_IRWXU).expect("a writable directory");
+    let mut command = lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-R").spawn();
+    // Opening the FIFO blocks until the daemon has opened it for the reload.
+    let slow = std::fs::OpenOptions::new().write(true).open(&path).expect("the file exists");
+    std::thread::sleep(Duration::from_secs(2));
+
+    // The command reads the records again only when they change. Each read takes four requests.
+    let connections = lab.node(1).tool("corosync-cmapctl -m stats stats.ipcs.service0.");
+    let counts = connections.lines().filter_map(|line| line.split_once(".requests (u64) = "));
+    let most = counts.map(|(_, count)| count.parse::<u64>().expect("a number")).max();
+    assert!(most.is_some_and(|requests| requests < 60), "{connections}");
+    assert_eq!(command.ended(), None);
+
+    std::fs::remove_file(&path).expect("the file exists");
+    std::fs::write(&path, text).expect("a writable directory");
+    drop(slow);
+    let stderr = command.finish().stderr;
+    assert!(stderr.contains("node2 keeps its previous configuration"), "{stderr}");
+}
+
 /// Users of corosync reported that a reload did not update the derived timeouts.
 #[test]
 fn derived_timeouts_after_a_reload_equal_those_of_a_fresh_start() {

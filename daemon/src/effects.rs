@@ -21,6 +21,8 @@ pub struct Effects {
     pub shutdown: Option<(&'static str, Stop)>,
     /// A configuration reload is requested.
     pub reload: bool,
+    /// A reload has ended. The diagnosis must run at once, because it sends the result to the node that has asked.
+    pub review: bool,
     /// Phases of a key rotation that all members have reached.
     pub crypto: Vec<CryptoPhase>,
     /// Changes of the session keys, to be applied before the frames in `outbox` are sent.

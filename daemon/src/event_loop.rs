@@ -332,9 +332,7 @@ impl<S: Environment> EventLoop<S> {
         }
 
         self.close_faulty_clients();
-        if self.outputs.health.is_due(now.system) {
-            self.review_health();
-        }
+        self.follow_health(now.system);
 
         // A partial pass counts as work, because the clients that it has left out may have requests.
         let was_pass_partial = first > 0 || self.active.is_pass_interrupted();
@@ -343,6 +341,20 @@ impl<S: Environment> EventLoop<S> {
 
     fn is_tick_due(&self, now: Now) -> bool {
         self.node.next_deadline().is_some_and(|due| due <= now.core)
+    }
+
+    /// Runs the diagnosis if that is due, and notifies the clients that wait for its news about the other nodes.
+    #[inline]
+    fn follow_health(&mut self, now: Instant) {
+        let is_awaited = std::mem::take(&mut self.outputs.effects.review);
+        if is_awaited || self.outputs.health.is_due(now) {
+            self.review_health();
+        }
+        if self.outputs.health_keys.must_notify(&self.node) {
+            let edits = self.outputs.health_keys.refresh(&mut self.outputs.health, now);
+            self.input(Input::Map(edits));
+            self.ipc.clients.flush();
+        }
     }
 
     fn review_health(&mut self) {

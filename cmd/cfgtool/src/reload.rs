@@ -14,7 +14,6 @@ use crate::{ask, connect};
 
 /// How long to wait for the members. A reload can take 15 s if a name server is slow.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(20);
-const POLL: Duration = Duration::from_millis(50);
 const UNSUPPORTED: &str = "it runs an unsupported release, so upgrade it to 0.7.0 and restart its daemon";
 
 /// The results of one reload request on all members.
@@ -62,7 +61,10 @@ impl Results {
     /// Waits for the members' results of the latest reload that the local node `own` has handled. Fails if the local
     /// daemon has no record of that reload, because its diagnosis has stopped.
     fn collect(own: u32) -> Result<Results, Status> {
-        let (statistics, deadline) = (Maps::statistics()?, Instant::now() + RESULT_TIMEOUT);
+        let statistics = Maps::statistics()?;
+        let deadline = Instant::now() + RESULT_TIMEOUT;
+        // The subscription precedes the first read, so that no result can arrive unnoticed between them.
+        statistics.track_statistics(record::PREFIX)?;
         let mut records = record::read(&statistics)?;
         let request = records.get(&own).and_then(|record| Some(record.daemon.as_ref()?.reload.as_ref()?.request));
         let request = request.ok_or(Status::NotExist)?;
@@ -73,7 +75,7 @@ impl Results {
             if !results.incomplete || Instant::now() >= deadline {
                 return Ok(results);
             }
-            std::thread::sleep(POLL);
+            statistics.await_change(deadline.saturating_duration_since(Instant::now()))?;
             records = record::read(&statistics)?;
         }
     }

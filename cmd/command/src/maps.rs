@@ -1,5 +1,7 @@
 //! Access to the daemon's two cmap maps: the configuration and the statistics.
 
+use std::time::Duration;
+
 use evensong_connection::{Service, Session};
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
@@ -64,6 +66,21 @@ impl Maps {
     /// Sets a key.
     pub fn set(&self, key: &str, value: Value) -> Result<(), Status> {
         self.session.ask(Request::Set { key: key.to_owned(), value }).map(|_| ())
+    }
+
+    /// Subscribes to the changes of the statistics with this prefix, for [`Maps::await_change`].
+    pub fn track_statistics(&self, prefix: &str) -> Result<(), Status> {
+        self.session.ask(Request::TrackStats { prefix: prefix.to_owned(), values: true, mark: 1 })?;
+        Ok(())
+    }
+
+    /// Waits until a tracked key has changed since the last wait, or `timeout` has passed.
+    pub fn await_change(&self, timeout: Duration) -> Result<(), Status> {
+        let mut event = self.session.event(timeout)?;
+        while event.is_some() {
+            event = self.session.event(Duration::ZERO)?;
+        }
+        Ok(())
     }
 
     /// All keys with this prefix, in the map's order. Keys that are deleted during the iteration may be missing.

@@ -155,6 +155,11 @@ impl Node {
         self.control.registry.cmap().tracks_stats()
     }
 
+    /// Whether any client tracks the values of all statistics keys that start with `prefix`.
+    pub fn tracks_stat_values(&self, prefix: &str) -> bool {
+        self.control.registry.cmap().tracks_stat_values(prefix)
+    }
+
     /// The notices of the local replicas that do not work.
     pub fn replica_notices(&self) -> impl Iterator<Item = &Notice> {
         self.control.registry.cmap().replica_notices()

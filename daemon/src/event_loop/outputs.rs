@@ -30,7 +30,8 @@ pub struct Outputs {
     pub iterations: IterationTimer,
     /// The health diagnosis, which receives the node's observations.
     pub health: Guarded,
-    health_keys: HealthKeys,
+    /// The statistics keys of the diagnosis.
+    pub health_keys: HealthKeys,
     /// The node's health report, on its way to [`Health::review`].
     report: Option<Box<Report>>,
 }
@@ -89,7 +90,8 @@ impl Outputs {
                 Output::Reply { client, reply } => server.reply(client, &reply),
                 Output::Disconnect { client, reason } => server.clients.close(client, Fault::slow(reason)),
                 Output::Observed(observation) => {
-                    self.health.with(|health| health.observe(*observation, Instant::now()))
+                    self.health.with(|health| health.observe(*observation, Instant::now()));
+                    self.health_keys.on_observation();
                 }
                 Output::Health(report) => self.report = Some(report),
                 Output::Log(event) => effects.log.push(*event),

@@ -160,6 +160,7 @@ impl<S: Environment> EventLoop<S> {
                     let keys = reload.as_ref().map(|reload| ReloadedKeys::before(reload, self.node.map()));
                     self.input(Input::Reloaded(reload));
                     keys.unwrap_or_default().report(self.node.map());
+                    self.outputs.effects.review = true;
                 }
                 TaskResult::Dumped(ticket, path) => {
                     let path = path.map(|path| path.to_string_lossy().into_owned()).unwrap_or_default();

@@ -180,6 +180,11 @@ impl Cmap {
         self.trackers.any_in(STATS)
     }
 
+    /// Whether any client tracks the values of all statistics that start with `prefix`.
+    pub fn tracks_stat_values(&self, prefix: &str) -> bool {
+        self.trackers.matching(STATS, prefix, MODIFY).any(|tracker| tracker.polls)
+    }
+
     /// Takes the next tracked statistics keys that the daemon must read. Returns none while notifications are pending.
     pub fn take_due(&mut self) -> Vec<String> {
         let count = if self.notifications.is_empty() { self.due.len().min(READS_MAX) } else { 0 };
