@@ -14,8 +14,8 @@
 //! ```
 //!
 //! Two details are not in the picture. Just before it handles a received token, the loop serves the clients again, so
-//! that their latest messages leave with it. And while clients are sending and the token is on its way, the sleep is
-//! only a [`NAP`], during which they stay active.
+//! that their latest messages leave with it. And while clients send only messages and the token is on its way, the
+//! sleep is only a [`NAP`], during which they stay active.
 //!
 //! Waking a client is expensive, so the IPC server *defers* the wake-up of a client that receives a stream of messages.
 //! Only a running loop can send it later, so the loop sends all deferred wake-ups before any sleep.
@@ -30,11 +30,13 @@
 //! | [`Streaming`] | whether polling the clients less often would make them faster |
 //! | [`DutyCycle`] | when a real-time loop must give up its CPU |
 //! | [`Neighbour`] | whether a client needs the loop's CPU |
+//! | [`Calls`] | whether a client is likely to make a call next |
 //! | [`Delays`] | whether the process has been paused |
 //!
 //! This file has the iteration. The loop's work is in `clients`, `network`, `tasks` and `sentinel`, and its end in `stop`.
 
 mod active;
+mod calls;
 mod clients;
 mod clock;
 mod delays;
@@ -70,6 +72,7 @@ use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 
 use self::active::ActiveClients;
+use self::calls::Calls;
 use self::clients::Leaving;
 use self::clock::Clock;
 use self::delays::Delays;
@@ -181,6 +184,7 @@ pub struct EventLoop<S: Environment> {
     streaming: Streaming,
     duty_cycle: DutyCycle,
     neighbour: Neighbour,
+    calls: Calls,
     delays: Delays,
     /// Whether clients have sent requests since the loop last slept.
     had_requests: bool,
@@ -240,6 +244,7 @@ impl<S: Environment> EventLoop<S> {
             streaming: Streaming::default(),
             duty_cycle: DutyCycle::new(Instant::now(), cpu_time()),
             neighbour: Neighbour::default(),
+            calls: Calls::default(),
             delays: Delays::default(),
             had_requests: false,
             signals,
@@ -453,7 +458,11 @@ impl<S: Environment> EventLoop<S> {
         if failures::take_may_spin() {
             self.pause_after_failure();
         }
-        if self.is_spin_worthwhile() {
+        let expects_call = self.calls.begin_wait(self.ipc.clients.stats().responses);
+        // A call is executed at once, but a message needs the token. A token that is at another node takes longer than
+        // a spin to return, and other processes may need the CPU meanwhile.
+        let would_execute_at_once = expects_call || self.node.sends_at_once();
+        if would_execute_at_once && self.may_client_send() {
             let has_work = self.spin()?;
             if has_work {
                 return Ok(());
@@ -469,10 +478,9 @@ impl<S: Environment> EventLoop<S> {
         self.outputs.iterations.start(Instant::now());
     }
 
-    /// A spin can gain only if a client may send, has a CPU to do so, and its message would leave at once. A token that
-    /// is at another node takes longer than a spin to return, and other processes may need the CPU meanwhile.
-    fn is_spin_worthwhile(&mut self) -> bool {
-        self.has_unblocked_client() && self.node.sends_at_once() && !self.neighbour.shares_cpu_with_client()
+    /// Whether a client can send during a spin: flow control lets it, and it has a CPU to do so.
+    fn may_client_send(&mut self) -> bool {
+        self.has_unblocked_client() && !self.neighbour.shares_cpu_with_client()
     }
 
     /// Spins for the [`SpinTime`], or longer while wake-ups of clients are deferred. Returns true if there is work.
@@ -491,6 +499,9 @@ impl<S: Environment> EventLoop<S> {
             let spun = start.elapsed();
             self.ipc.clients.poll_deferred(start + spun);
             if spun >= self.spin_time.limit() && !self.ipc.clients.has_deferred() {
+                if spun >= self.ipc.limits().spin_max {
+                    self.neighbour.on_failed_spin(start + spun);
+                }
                 // An epoll event may leave work that only a full iteration does, such as closing a faulty connection.
                 return Ok(events > 0);
             }
@@ -502,8 +513,8 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
-    /// Deactivates the clients, so that their next request wakes the loop, and sleeps. If they are sending and the
-    /// token is due soon, they stay active and the sleep is only a [`NAP`].
+    /// Deactivates the clients, so that their next request wakes the loop, and sleeps. If they send only messages and
+    /// the token is due soon, they stay active and the sleep is only a [`NAP`].
     fn sleep(&mut self) -> io::Result<()> {
         // Nothing checks the deferred wake-ups during the sleep, so they are sent first.
         self.ipc.clients.wake_deferred();
@@ -511,7 +522,8 @@ impl<S: Environment> EventLoop<S> {
         let next_timer = self.next_timer(now);
 
         let had_requests = std::mem::take(&mut self.had_requests);
-        if had_requests && self.node.awaits_token() {
+        let expects_call = self.calls.begin_sleep(self.ipc.clients.stats().responses);
+        if had_requests && !expects_call && self.node.awaits_token() {
             self.poll_descriptors(shortest([next_timer, Some(NAP)]))?;
             return Ok(());
         }

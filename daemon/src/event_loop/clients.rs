@@ -160,10 +160,10 @@ impl<S: Environment> EventLoop<S> {
 
     /// Handles a wake-up or a hang-up on a client's descriptor.
     pub(super) fn on_client_ready(&mut self, id: ClientId) {
-        match self.ipc.clients.with(id, |client| Ok((client.connection.on_ready()?, client.connection.cpu()))) {
+        match self.ipc.clients.with(id, |client| Ok((client.connection.on_ready()?, client.connection.waker()))) {
             Some((Liveness::HungUp, _)) => self.on_hangup(id),
-            Some((Liveness::Open, cpu)) => {
-                self.neighbour.on_wakeup_from(cpu);
+            Some((Liveness::Open, waker)) => {
+                self.neighbour.on_wakeup(waker);
                 self.ipc.poll_reader(id);
                 self.activate(id);
             }

@@ -127,6 +127,17 @@ pub enum Loopback {
     InPlace,
 }
 
+/// What wakes the daemon for a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Waker {
+    /// The client, which has reported that it runs on this CPU.
+    Cpu(usize),
+    /// The client, whose library does not report its CPU.
+    UnknownCpu,
+    /// A timer, with which the daemon polls a client that floods it.
+    Timer,
+}
+
 /// The daemon's load, from which a dialect may derive how much of its queues a client should use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
@@ -274,9 +285,9 @@ pub trait Connection: Debug {
     /// Called when the server is awake and polls for requests again. The client then no longer needs to signal them.
     fn resume(&mut self) {}
 
-    /// The CPU from which the client last woke the daemon, if known.
-    fn cpu(&self) -> Option<usize> {
-        None
+    /// What has last made [`Connection::fd`] ready.
+    fn waker(&self) -> Waker {
+        Waker::UnknownCpu
     }
 
     /// Whether the client waits for a reply to each message, and so sends the next one as soon as it can run.

@@ -42,7 +42,7 @@ pub use acceptor::Acceptor;
 pub use access::{may_connect, Access};
 pub use burst::{Burst, Submitted};
 pub use client::Accepted;
-pub use connection::{Event, Liveness, Load};
+pub use connection::{Event, Liveness, Load, Waker};
 pub use fault::Fault;
 pub use foreign::ForeignIpc;
 pub use listener::{Gate, Listener, Progress};

@@ -247,6 +247,7 @@ impl Server {
             // those connections may track a key that this call has set.
             self.clients.flush();
         }
+        self.clients.stats.responses += 1;
         let Some(client) = self.clients.get(id) else { return };
         if client.dirty {
             client.flush();

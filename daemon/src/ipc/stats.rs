@@ -13,6 +13,8 @@ pub struct Stats {
     pub closed: u64,
     /// Requests executed.
     pub requests: u64,
+    /// Replies sent.
+    pub responses: u64,
     /// Events delivered.
     pub events: u64,
     /// Times that a sender came under backpressure.

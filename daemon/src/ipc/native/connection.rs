@@ -23,7 +23,9 @@ use super::requests::RequestQueue;
 use super::wakeup::Wakeup;
 use crate::ipc::backlog::{Backlog, Queued, SharedBody};
 use crate::ipc::burst::Burst;
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Leave, Liveness, Load, Loopback, QueueLevel};
+use crate::ipc::connection::{
+    BacklogState, Connection, Event, Incoming, Leave, Liveness, Load, Loopback, QueueLevel, Waker,
+};
 use crate::ipc::fault::Fault;
 
 /// Smallest quota of the request ring buffer, however many clients send.
@@ -326,8 +328,9 @@ impl Connection for NativeConnection {
         self.control().request_asleep().store(0, Ordering::Relaxed);
     }
 
-    fn cpu(&self) -> Option<usize> {
-        (self.control().client_cpu().load(Ordering::Relaxed) as usize).checked_sub(1)
+    fn waker(&self) -> Waker {
+        let reported = self.control().client_cpu().load(Ordering::Relaxed) as usize;
+        reported.checked_sub(1).map_or(Waker::UnknownCpu, Waker::Cpu)
     }
 
     fn hang_up(&mut self) {

@@ -12,7 +12,7 @@ use super::notifier::Notifier;
 use super::requests::RequestQueue;
 use super::ring::{self, Consumer, Producer, RingBuffer};
 use crate::ipc::backlog::{Backlog, Queued, SharedBody};
-use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Loopback, QueueLevel};
+use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Loopback, QueueLevel, Waker};
 use crate::ipc::fault::Fault;
 use crate::ipc::listener::Peer;
 use crate::sys::mapping::page_size;
@@ -56,6 +56,7 @@ impl QbConnection {
             self.notifier.socket.signal(self.events.ring.publish());
             self.requests.ring.release();
             self.requests.publish_response();
+            self.notifier.on_call();
         }
     }
 }
@@ -184,6 +185,13 @@ impl Connection for QbConnection {
 
     fn set_flow_control(&mut self, blocked: bool) {
         self.requests.ring.set_flow_control(blocked);
+    }
+
+    fn waker(&self) -> Waker {
+        if self.notifier.is_polling() {
+            return Waker::Timer;
+        }
+        Waker::UnknownCpu
     }
 
     fn prepare_to_sleep(&mut self) -> bool {

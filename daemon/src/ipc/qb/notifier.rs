@@ -51,6 +51,20 @@ impl Notifier {
         Liveness::Open
     }
 
+    /// Whether a timer wakes the daemon, and not each request.
+    pub fn is_polling(&self) -> bool {
+        self.due.is_some()
+    }
+
+    /// Records that a call has been answered. The client's next request may be a call too, so it must wake the daemon.
+    pub fn on_call(&mut self) {
+        if let Some(detector) = &mut self.detector {
+            detector.on_call();
+        }
+        self.due = None;
+        self.socket.watch(EpollFlags::EPOLLIN, true);
+    }
+
     /// Whether to look for new requests now. If not, the descriptor becomes ready when it is time.
     pub fn may_poll(&mut self) -> bool {
         match self.due {
