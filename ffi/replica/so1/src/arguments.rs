@@ -26,20 +26,20 @@ const _: () = assert!(size_of::<evensong_election_options_t>() == 5 * size_of::<
 
 /// A structure that begins with its `size`, and has grown since the first release.
 pub trait Growing: Sized {
-    /// Its size in release 0.6.0, which is permanent.
-    const FIRST_SIZE: usize;
+    /// Its sizes in earlier releases, which are permanent.
+    const EARLIER_SIZES: &[usize];
 }
 
 impl Growing for evensong_replica_options_t {
-    const FIRST_SIZE: usize = offset_of!(Self, directory);
+    const EARLIER_SIZES: &[usize] = &[offset_of!(Self, directory)];
 }
 
 impl Growing for evensong_election_options_t {
-    const FIRST_SIZE: usize = offset_of!(Self, directory);
+    const EARLIER_SIZES: &[usize] = &[offset_of!(Self, directory)];
 }
 
 impl Growing for evensong_replica_status_t {
-    const FIRST_SIZE: usize = offset_of!(Self, directory);
+    const EARLIER_SIZES: &[usize] = &[offset_of!(Self, directory), offset_of!(Self, remark)];
 }
 
 pub fn required<T>(pointer: *mut T, name: &str) -> Result<*mut T> {
@@ -83,7 +83,7 @@ pub fn timeout(milliseconds: c_int) -> Duration {
     u64::try_from(milliseconds).map_or(Duration::MAX, Duration::from_millis)
 }
 
-/// The validated `size` of a structure: that of the first release, of this one, or of a later one.
+/// The validated `size` of a structure: that of an earlier release, of this one, or of a later one.
 ///
 /// # Safety
 /// `structure` is NULL, or its first field is readable.
@@ -91,7 +91,7 @@ unsafe fn size<T: Growing>(structure: *const T, name: &str) -> Result<usize> {
     // SAFETY: the pointer is not NULL, so the caller guarantees that its first field is readable.
     let size = unsafe { required(structure.cast_mut(), name)?.cast::<usize>().read() };
     let has_all_fields = (size_of::<T>()..=STRUCTURE_MAX).contains(&size);
-    if size != T::FIRST_SIZE && !has_all_fields {
+    if !T::EARLIER_SIZES.contains(&size) && !has_all_fields {
         return Err(Failure::invalid(format!("{name}->size is {size}: set it to the size of the structure")));
     }
     Ok(size)

@@ -21,6 +21,7 @@ impl World {
     /// Restarts a node with another disk, and returns the one that it had.
     pub fn swap_disk(&mut self, node: u32, disk: Option<Disk>) -> Option<Disk> {
         self.end(node);
+        self.saved.remove(&node);
         let previous = self.hosts.disks.remove(&node);
         self.hosts.disks.extend(disk.map(|disk| (node, disk)));
         // The copy may be of a disk that was damaged, and is not known to be current.
@@ -58,6 +59,7 @@ impl World {
         self.announce(self.part(member));
         assert!(process.current.state.bytes.starts_with(&process.held) || process.is_warned);
         if self.hosts.is_attended {
+            self.saved.remove(&node);
             self.hosts.disks.remove(&node);
             self.restart(node);
         }

@@ -142,6 +142,7 @@ fn play_any(seed: u64) -> World {
             }
             10 | 11 => work_without(&mut world, node),
             12 => stop_waiting(&mut world),
+            13 => restore_behind_a_partition(&mut world, node),
             _ => world.step(),
         }
         check_copies(&mut world);
@@ -158,6 +159,19 @@ fn work_without(world: &mut World, node: u32) {
     world.split(&parts);
     let writer = world.any().node;
     world.update(writer);
+}
+
+/// Puts a node back to a backup after updates that another node has missed, and cuts off a third.
+fn restore_behind_a_partition(world: &mut World, node: u32) {
+    let nodes = world.nodes() as u32;
+    let backup = world.back_up(node);
+    work_without(world, (node + 1) % nodes);
+    world.end(node);
+    work_without(world, (node + 2) % nodes);
+    world.swap_disk(node, backup);
+    for _ in 0..world.dice.below(3) {
+        world.update(node);
+    }
 }
 
 fn stop_waiting(world: &mut World) {

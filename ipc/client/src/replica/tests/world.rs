@@ -131,7 +131,7 @@ pub struct World {
     /// The release of every process so far, because a message can outlive its sender.
     pub started: BTreeMap<Member, Release>,
     /// The state that the application on each node has saved.
-    saved: BTreeMap<u32, (History, Version)>,
+    pub saved: BTreeMap<u32, (History, Version)>,
     /// The source of unique pids and update values.
     pub counter: u32,
     /// The longest sequence of updates that any replica has applied. It is kept current only while `allows_loss` is
