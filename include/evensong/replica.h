@@ -97,6 +97,12 @@
 #define EVENSONG_LOSS_KIND_DISCARDS 3
 
 /**
+ * An operator has restored the group from a backup, or has recovered it from one survivor. The callback's answer has
+ * no effect, because the operator has accepted the loss.
+ */
+#define EVENSONG_LOSS_KIND_RECOVERED 4
+
+/**
  * Accept the loss.
  */
 #define EVENSONG_LOSS_CONTINUE 0
@@ -258,6 +264,14 @@ typedef struct evensong_update_t {
    * Its position in the order.
    */
   struct evensong_stamp_t stamp;
+  /**
+   * The group's program version at that position. Treat the update as that version of the program did.
+   */
+  uint32_t program_version;
+  /**
+   * Zero.
+   */
+  uint32_t reserved;
 } evensong_update_t;
 
 /**
@@ -336,6 +350,14 @@ typedef int (*evensong_members_fn_t)(void *context,
 typedef void (*evensong_changed_fn_t)(void *context);
 
 /**
+ * Stores a hash of the whole state in `digest`. Equal states must have equal digests, also across the versions of the
+ * program that share a group. The replicas compare them at the same position every five minutes, and on
+ * `evensong replica check`. One that differs from a majority stops. The callback runs on the library's thread, with the
+ * state locked. It returns 0, or any other value to leave this comparison out.
+ */
+typedef int (*evensong_digest_fn_t)(void *context, uint64_t *digest);
+
+/**
  * The callbacks and settings of a replica. Zero the structure first, because zero selects the default of each field,
  * also of those that later releases add.
  */
@@ -375,7 +397,7 @@ typedef struct evensong_replica_options_t {
   /**
    * NULL, or the version from `evensong_replica_save`, if the program has loaded the state that it saved with that
    * version, under the same name. The two must match exactly, because replicas with equal versions exchange no
-   * snapshot. It is ignored if the directory has a state.
+   * snapshot. It is ignored if the directory has a state, and the `remark` of the status then says so.
    */
   const char *saved_version;
   /**
@@ -392,6 +414,25 @@ typedef struct evensong_replica_options_t {
    * always starts with its initial state, and the library restores the rest through the callbacks.
    */
   const char *directory;
+  /**
+   * Optional.
+   */
+  evensong_digest_fn_t digest;
+  /**
+   * The ids of the nodes on which the group runs, if those are not all. Majorities then count only these. Give every
+   * replica the same list, and change it by one node at a time with a rolling restart.
+   */
+  const uint32_t *nodes;
+  /**
+   * The number of `nodes`, or 0 for all nodes of the cluster.
+   */
+  uint32_t node_count;
+  /**
+   * The version of the program. Raise it whenever an update gets a new or different effect. The group's version rises
+   * to the lowest declared one once every voting node has a replica, and never falls. A replica with a lower version
+   * than its group or its directory stops with `CS_ERR_VERSION`.
+   */
+  uint32_t program_version;
 } evensong_replica_options_t;
 
 /**
@@ -470,10 +511,19 @@ typedef struct evensong_replica_status_t {
   char damage[EVENSONG_REPLICA_TEXT_SIZE];
   /**
    * What an operator should know, although it keeps this replica from nothing: that the group is not protected yet
-   * against mistakes with directories, that it leaves out a replica of release 0.7.0, or that this replica's
-   * directory was an earlier copy. It is empty otherwise.
+   * against mistakes with directories, that it leaves out a replica of release 0.7.0, that this replica's
+   * directory was an earlier copy, that `saved_version` was ignored, or that the digests differ without a majority.
+   * It is empty otherwise.
    */
   char remark[EVENSONG_REPLICA_TEXT_SIZE];
+  /**
+   * The group's program version at `stamp`. An operation of a later version would be refused.
+   */
+  uint32_t program_version;
+  /**
+   * Zero.
+   */
+  uint32_t reserved;
 } evensong_replica_status_t;
 
 /**

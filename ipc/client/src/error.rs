@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use evensong_proto::Status;
 
-use crate::{Loss, Wait};
+use crate::{Loss, Stamp, Wait};
 
 /// The result of this crate's calls.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -100,6 +100,27 @@ pub enum Error {
     /// cluster. The replica has stopped, and has kept its files.
     #[error("the replica has stopped, because {0}")]
     Foreign(String),
+    /// A replica has stopped, because its group or its directory has a higher
+    /// [program version](crate::ReplicaOptions::program_version) than it has declared. It has applied nothing of that
+    /// version.
+    #[error(
+        "the replica has stopped, because its group has version {group} of the program, and this program is of version \
+         {own}: upgrade it, and keep any directory as it is"
+    )]
+    TooOld {
+        /// The group's version.
+        group: u32,
+        /// The declared version.
+        own: u32,
+    },
+    /// A replica has stopped, because the [digest](crate::State::digest) of its state at this position differs from that
+    /// of a majority.
+    #[error(
+        "the replica has stopped, because its state differs from that of a majority at position {0}: find out why the \
+         program is not deterministic. At its next start, the replica sets the files of any directory aside, and gets \
+         the state from the others"
+    )]
+    Diverged(Stamp),
 }
 
 impl Error {

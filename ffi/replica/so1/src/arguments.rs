@@ -21,7 +21,7 @@ const NAME_MAX: usize = 120;
 
 const _: () = assert!(EVENSONG_REPLICA_UPDATE_MAX == Replica::<Machine>::MAX_UPDATE_SIZE);
 // Options have no padding, in which a later field could hide.
-const _: () = assert!(size_of::<evensong_replica_options_t>() == 10 * size_of::<usize>() + 8);
+const _: () = assert!(size_of::<evensong_replica_options_t>() == 12 * size_of::<usize>() + 16);
 const _: () = assert!(size_of::<evensong_election_options_t>() == 5 * size_of::<usize>() + 8);
 
 /// A structure that begins with its `size`, and has grown since the first release.
@@ -31,7 +31,7 @@ pub trait Growing: Sized {
 }
 
 impl Growing for evensong_replica_options_t {
-    const EARLIER_SIZES: &[usize] = &[offset_of!(Self, directory)];
+    const EARLIER_SIZES: &[usize] = &[offset_of!(Self, directory), offset_of!(Self, digest)];
 }
 
 impl Growing for evensong_election_options_t {
@@ -132,7 +132,7 @@ pub unsafe fn store_status(out: *mut evensong_replica_status_t, mut status: even
 }
 
 /// # Safety
-/// `saved_version` and `directory` are NULL or C strings.
+/// `saved_version` and `directory` are NULL or C strings, and `nodes` is NULL or has `node_count` ids.
 pub unsafe fn replica_options(from: &evensong_replica_options_t) -> Result<ReplicaOptions> {
     let mut options = ReplicaOptions::new(loss_handler(from.loss, Pointer(from.context))?);
     if !from.saved_version.is_null() {
@@ -145,6 +145,12 @@ pub unsafe fn replica_options(from: &evensong_replica_options_t) -> Result<Repli
     // SAFETY: the caller guarantees that it is NULL or a string.
     if let Some(path) = unsafe { directory(from.directory) }? {
         options = options.directory(path);
+    }
+    options = options.program_version(from.program_version);
+    if from.node_count > 0 {
+        let nodes = required(from.nodes.cast_mut(), "options->nodes")?;
+        // SAFETY: the pointer is not NULL, so the caller guarantees that it has this many ids.
+        options = options.nodes(unsafe { std::slice::from_raw_parts(nodes, from.node_count as usize) }.iter().copied());
     }
     if from.flags & EVENSONG_REPLICA_INITIAL_STATE_COUNTS != 0 {
         options = options.initial_state_counts();

@@ -40,6 +40,8 @@ pub fn status(status: Status, explain: impl FnOnce(Error) -> Failure) -> evenson
         text: failure::text(&text),
         directory: status.directory.as_ref().map_or(EVENSONG_DIRECTORY_NONE, found),
         is_durable: status.is_durable.into(),
+        program_version: status.version.program_version(),
+        reserved: 0,
         damage: failure::text(status.damage.as_deref().unwrap_or_default()),
         remark: failure::text(&Vec::from_iter(status.remarks.iter().map(ToString::to_string)).join("; ")),
     }

@@ -78,8 +78,10 @@ impl From<Error> for Failure {
                 let text = format!("{error}; the loss callback has not returned EVENSONG_LOSS_CONTINUE");
                 return Failure::new(cs_error_t::CS_ERR_FAILED_OPERATION, text);
             }
-            Error::Stopped(_) | Error::Storage(_) | Error::Foreign(_) => cs_error_t::CS_ERR_FAILED_OPERATION,
-            Error::Incompatible => cs_error_t::CS_ERR_VERSION,
+            Error::Stopped(_) | Error::Storage(_) | Error::Foreign(_) | Error::Diverged(_) => {
+                cs_error_t::CS_ERR_FAILED_OPERATION
+            }
+            Error::Incompatible | Error::TooOld { .. } => cs_error_t::CS_ERR_VERSION,
             Error::PermissionDenied | Error::Directory(_) => cs_error_t::CS_ERR_ACCESS,
             Error::Invalid(_) => cs_error_t::CS_ERR_INVALID_PARAM,
             Error::TooBig { .. } => cs_error_t::CS_ERR_TOO_BIG,

@@ -36,6 +36,7 @@ pub struct Machine {
     snapshot: unsafe extern "C" fn(*mut c_void, *mut evensong_buffer_t) -> c_int,
     restore: unsafe extern "C" fn(*mut c_void, *const c_void, usize) -> c_int,
     members: evensong_members_fn_t,
+    digest: evensong_digest_fn_t,
     /// Why a callback has stopped the replica.
     pub breakage: Arc<OnceLock<String>>,
 }
@@ -48,6 +49,7 @@ impl Machine {
             snapshot: options.snapshot.ok_or_else(|| Failure::null("options->snapshot"))?,
             restore: options.restore.ok_or_else(|| Failure::null("options->restore"))?,
             members: options.members,
+            digest: options.digest,
             breakage: Arc::default(),
         })
     }
@@ -79,7 +81,14 @@ impl StateMachine for Machine {
         let sender = convert::id(update.sender);
         let at = update.stamp;
         let stamp = convert::stamp(at);
-        let update = evensong_update_t { data: update.data.as_ptr().cast(), len: update.data.len(), sender, stamp };
+        let update = evensong_update_t {
+            data: update.data.as_ptr().cast(),
+            len: update.data.len(),
+            sender,
+            stamp,
+            program_version: update.program_version,
+            reserved: 0,
+        };
         let mut output = Vec::new();
         let applied = collect("apply", Sink::Memory(&mut output), |result| {
             // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the
@@ -99,6 +108,14 @@ impl StateMachine for Machine {
         // SAFETY: the program has supplied this callback for this context, and the other arguments outlive the call.
         let call = || unsafe { callback(self.context.get(), members.as_ptr(), members.len(), &raw const stamp) };
         check("members", call).unwrap_or_else(|reason| self.break_down(&reason, at));
+    }
+
+    fn state_digest(&self) -> Option<u64> {
+        let callback = self.digest?;
+        let mut digest = 0;
+        // SAFETY: the program has supplied this callback for this context, and the digest outlives the call.
+        check("digest", || unsafe { callback(self.context.get(), &raw mut digest) }).ok()?;
+        Some(digest)
     }
 
     fn save(&self) -> io::Result<Vec<u8>> {
@@ -159,6 +176,7 @@ pub fn loss_handler(callback: evensong_loss_fn_t, context: Pointer) -> Result<im
             Loss::StartsEmpty { absent } => (EVENSONG_LOSS_KIND_STARTS_EMPTY, *absent, Stamp::default()),
             Loss::Restarts { from, absent } => (EVENSONG_LOSS_KIND_RESTARTS, *absent, from.stamp()),
             Loss::Discards { adopted, .. } => (EVENSONG_LOSS_KIND_DISCARDS, 0, adopted.stamp()),
+            Loss::Recovered { from } => (EVENSONG_LOSS_KIND_RECOVERED, 0, from.stamp()),
             _ => (0, 0, Stamp::default()),
         };
         let absent = absent.try_into().unwrap_or(u32::MAX);

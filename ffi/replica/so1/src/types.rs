@@ -50,6 +50,9 @@ pub const EVENSONG_LOSS_KIND_STARTS_EMPTY: u32 = 1;
 pub const EVENSONG_LOSS_KIND_RESTARTS: u32 = 2;
 /// This replica has applied updates that the group lacks, and is about to discard them.
 pub const EVENSONG_LOSS_KIND_DISCARDS: u32 = 3;
+/// An operator has restored the group from a backup, or has recovered it from one survivor. The callback's answer has
+/// no effect, because the operator has accepted the loss.
+pub const EVENSONG_LOSS_KIND_RECOVERED: u32 = 4;
 
 /// Accept the loss.
 pub const EVENSONG_LOSS_CONTINUE: c_int = 0;
@@ -136,6 +139,10 @@ pub struct evensong_update_t {
     pub sender: evensong_replica_id_t,
     /// Its position in the order.
     pub stamp: evensong_stamp_t,
+    /// The group's program version at that position. Treat the update as that version of the program did.
+    pub program_version: u32,
+    /// Zero.
+    pub reserved: u32,
 }
 
 /// Why acknowledged updates are gone, or may be.
@@ -193,9 +200,14 @@ pub struct evensong_replica_status_t {
     /// What was damaged in the directory, and where the files are kept. It is empty if nothing was damaged.
     pub damage: [c_char; EVENSONG_REPLICA_TEXT_SIZE],
     /// What an operator should know, although it keeps this replica from nothing: that the group is not protected yet
-    /// against mistakes with directories, that it leaves out a replica of release 0.7.0, or that this replica's
-    /// directory was an earlier copy. It is empty otherwise.
+    /// against mistakes with directories, that it leaves out a replica of release 0.7.0, that this replica's
+    /// directory was an earlier copy, that `saved_version` was ignored, or that the digests differ without a majority.
+    /// It is empty otherwise.
     pub remark: [c_char; EVENSONG_REPLICA_TEXT_SIZE],
+    /// The group's program version at `stamp`. An operation of a later version would be refused.
+    pub program_version: u32,
+    /// Zero.
+    pub reserved: u32,
 }
 
 /// Applies `update` to the state, and may append an answer for its sender to `result`. It runs on the library's thread,
@@ -239,6 +251,12 @@ pub type evensong_members_fn_t = Option<
         stamp: *const evensong_stamp_t,
     ) -> c_int,
 >;
+
+/// Stores a hash of the whole state in `digest`. Equal states must have equal digests, also across the versions of the
+/// program that share a group. The replicas compare them at the same position every five minutes, and on
+/// `evensong replica check`. One that differs from a majority stops. The callback runs on the library's thread, with the
+/// state locked. It returns 0, or any other value to leave this comparison out.
+pub type evensong_digest_fn_t = Option<unsafe extern "C" fn(context: *mut c_void, digest: *mut u64) -> c_int>;
 
 /// Decides on a `loss` before it happens, and returns `EVENSONG_LOSS_CONTINUE` or `EVENSONG_LOSS_STOP`. The first start
 /// of a group counts as a loss too. The callback may run again for the same loss, and should decide alike on all
@@ -307,7 +325,7 @@ pub struct evensong_replica_options_t {
     pub changed: evensong_changed_fn_t,
     /// NULL, or the version from `evensong_replica_save`, if the program has loaded the state that it saved with that
     /// version, under the same name. The two must match exactly, because replicas with equal versions exchange no
-    /// snapshot. It is ignored if the directory has a state.
+    /// snapshot. It is ignored if the directory has a state, and the `remark` of the status then says so.
     pub saved_version: *const c_char,
     /// How long an update or consistent read waits for its result. The default is 60,000.
     pub timeout_ms: u32,
@@ -317,6 +335,17 @@ pub struct evensong_replica_options_t {
     /// and power failures. It is created if it is missing. Each replica needs its own, on a local disk. The program
     /// always starts with its initial state, and the library restores the rest through the callbacks.
     pub directory: *const c_char,
+    /// Optional.
+    pub digest: evensong_digest_fn_t,
+    /// The ids of the nodes on which the group runs, if those are not all. Majorities then count only these. Give every
+    /// replica the same list, and change it by one node at a time with a rolling restart.
+    pub nodes: *const u32,
+    /// The number of `nodes`, or 0 for all nodes of the cluster.
+    pub node_count: u32,
+    /// The version of the program. Raise it whenever an update gets a new or different effect. The group's version rises
+    /// to the lowest declared one once every voting node has a replica, and never falls. A replica with a lower version
+    /// than its group or its directory stops with `CS_ERR_VERSION`.
+    pub program_version: u32,
 }
 
 /// The callbacks and settings of a candidate. Zero the structure first, because zero selects the default of each field,

@@ -14,6 +14,16 @@ pub fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
     Some(u64::from_le_bytes(*field))
 }
 
+/// One field with two numbers of 32 bits.
+pub fn join_halves(upper: u32, lower: u32) -> u64 {
+    u64::from(upper) << 32 | u64::from(lower)
+}
+
+pub fn take_halves(bytes: &mut &[u8]) -> Option<(u32, u32)> {
+    let field = take_u64(bytes)?;
+    Some(((field >> 32) as u32, field as u32))
+}
+
 pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_u64s(out, [bytes.len() as u64]);
     out.extend_from_slice(bytes);

@@ -33,7 +33,7 @@ pub fn encode(batch: &Batch, known: Option<&Arc<Charter>>, salt: u64, serial: u6
         put_u64s(&mut bytes, [run.after.index, run.after.digest]);
         put_bytes(&mut bytes, &run.entries);
     }
-    let Standing { snapshot, promised, last_history, epoch, sets, charter } = &batch.standing;
+    let Standing { snapshot, promised, last_history, epoch, sets, charter, has_diverged } = &batch.standing;
     put_u64s(&mut bytes, [*snapshot, promised.ring, promised.count, *last_history, epoch.ring, epoch.count]);
     put_u64s(&mut bytes, set_fields(sets));
     match charter {
@@ -44,6 +44,7 @@ pub fn encode(batch: &Batch, known: Option<&Arc<Charter>>, salt: u64, serial: u6
             charter.put(&mut bytes);
         }
     }
+    put_u64s(&mut bytes, [u64::from(*has_diverged)]);
     put_option(&mut bytes, batch.register.as_ref(), Register::put);
 
     let (header, payload) = bytes.split_at_mut(HEADER);
@@ -112,6 +113,7 @@ impl<'a> StoredBatch<'a> {
             epoch: Epoch::take(rest)?,
             sets: take_sets(rest)?,
             charter: None,
+            has_diverged: false,
         };
         if rest.is_empty() {
             return Some((standing, None));
@@ -121,6 +123,7 @@ impl<'a> StoredBatch<'a> {
             SAME_CHARTER => Some(known?),
             _ => Some(Arc::new(Charter::take(rest)?)),
         };
+        standing.has_diverged = take_u64(rest)? != 0;
         Some((standing, take_option(rest, Register::take)?))
     }
 }

@@ -71,6 +71,9 @@ fn open_existing(fresh: &Home, owner: Owner<'_>, names: &[String]) -> io::Result
     let home = Home { salt: identity.salt, catalog: Arc::default(), ..fresh.clone() };
     let mut log = VerifiedLog::read(&home, names)?;
     let snapshot = log.find_state(&home, names)?;
+    if log.standing.has_diverged {
+        return Err(damage("its state has differed from that of a majority".to_owned()));
+    }
 
     repair_end(&home, &log, names)?;
     let leftovers = remove_unneeded(&home, &log, names);

@@ -6,8 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::nodes::{id_fields, take_ids};
 use crate::replica::fields::{put_u64s, take_u64};
-use crate::replica::public::{Position, Stamp};
+use crate::replica::public::{Position, Stamp, Version};
 
 /// How many views a trail keeps besides the pinned ones.
 const TRAIL_MAX: usize = 256;
@@ -17,6 +18,13 @@ const OPEN: u64 = u64::MAX;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Charter {
     lineage: u64,
+    /// The lineage that began with the group's first start. Those that branch off it, or are restored, keep this id.
+    family: u64,
+    /// The time of the latest restore or recovery, or 0. It overrides all earlier ones of the family.
+    generation: u64,
+    phase: Phase,
+    /// The configured nodes that do not count yet.
+    learners: BTreeSet<u32>,
     /// The stamp of the log's first entry under a charter.
     since: Stamp,
     /// Oldest first.
@@ -25,6 +33,28 @@ pub struct Charter {
     /// one that its log had when it last reported, and the one for which it reported.
     pins: BTreeMap<u32, [u64; 2]>,
 }
+
+/// Why an operator has begun a lineage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// The log comes from a backup. Its first view forms like a first start.
+    Restore,
+    /// The log is that of a survivor, which is to go on alone.
+    Recover,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Ordinary,
+    /// The log has been in no view since the operator's command.
+    Mandated(Purpose),
+    /// The voters of a recovered group are not yet a majority of its nodes, so it does not depend on quorum.
+    Recovering,
+}
+
+/// In the order of their numbers.
+const PHASES: [Phase; 4] =
+    [Phase::Ordinary, Phase::Mandated(Purpose::Restore), Phase::Mandated(Purpose::Recover), Phase::Recovering];
 
 /// The entries of one view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,15 +73,60 @@ pub struct Step<'a> {
     pub speakers: BTreeMap<u32, Option<&'a Charter>>,
     /// The nodes that may return.
     pub nodes: &'a BTreeSet<u32>,
+    /// The number of its voters, and its other nodes.
+    pub voters: u64,
+    pub learners: &'a BTreeSet<u32>,
+    /// The family and the generation of its base, if that has data or a mandate.
+    pub descent: Option<(u64, u64)>,
 }
 
 impl Charter {
+    fn new(lineage: u64, family: u64, since: Stamp) -> Charter {
+        let learners = BTreeSet::new();
+        Charter {
+            lineage,
+            family,
+            generation: 0,
+            phase: Phase::Ordinary,
+            learners,
+            since,
+            trail: Vec::new(),
+            pins: BTreeMap::new(),
+        }
+    }
+
+    /// The charter with which an operator's command begins a lineage. The log ends at the version `end`, and has had
+    /// the charter `previous`, if any. `last_history` is that of its standing, and `clock` is in nanoseconds since 1970.
+    pub fn mandate(
+        previous: Option<&Charter>,
+        end: &Version,
+        last_history: u64,
+        purpose: Purpose,
+        clock: u64,
+    ) -> Charter {
+        let known = last_history.max(end.history()).max(previous.map_or(0, Charter::generation));
+        let generation = clock.max(known.saturating_add(1));
+        let family = previous.map(Charter::family).or(end.origin()).unwrap_or(generation);
+        let since = Stamp { history: generation, position: end.position.index.saturating_add(1) };
+        let mut charter =
+            Charter { generation, phase: Phase::Mandated(purpose), ..Charter::new(generation, family, since) };
+        if let Some(previous) = previous {
+            charter.continue_from(previous, since.position);
+        }
+        charter
+    }
+
     /// The charter of a view whose base has the charter `base`, if any.
     pub fn after(base: Option<&Charter>, step: &Step<'_>) -> Charter {
         let since = Stamp { history: step.history, position: step.first.index };
-        let mut charter = Charter { lineage: step.lineage, since, trail: Vec::new(), pins: BTreeMap::new() };
+        let (family, generation) = step.descent.unwrap_or((step.lineage, 0));
+        let mut charter =
+            Charter { generation, learners: step.learners.clone(), ..Charter::new(step.lineage, family, since) };
         if let Some(base) = base {
             charter.continue_from(base, step.first.index);
+            if base.needs_no_quorum() && step.voters <= step.learners.len() as u64 {
+                charter.phase = Phase::Recovering;
+            }
         }
         for (node, own) in &step.speakers {
             let shared = own.and_then(|own| charter.last_shared(own));
@@ -86,6 +161,28 @@ impl Charter {
         self.lineage
     }
 
+    pub fn family(&self) -> u64 {
+        self.family
+    }
+
+    pub fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    /// The operator's command that the next view is to carry out.
+    pub fn purpose(&self) -> Option<Purpose> {
+        let Phase::Mandated(purpose) = self.phase else { return None };
+        Some(purpose)
+    }
+
+    pub fn needs_no_quorum(&self) -> bool {
+        matches!(self.phase, Phase::Mandated(Purpose::Recover) | Phase::Recovering)
+    }
+
+    pub fn learners(&self) -> &BTreeSet<u32> {
+        &self.learners
+    }
+
     pub fn since(&self) -> Stamp {
         self.since
     }
@@ -109,10 +206,12 @@ impl Charter {
         None
     }
 
-    /// The lineage, the stamp, the number of spans and three fields for each, and the number of pins and three fields
-    /// for each.
+    /// Its fields in their order. A list is the number of its items, and the fields of each.
     pub fn put(&self, out: &mut Vec<u8>) {
-        put_u64s(out, [self.lineage, self.since.history, self.since.position, self.trail.len() as u64]);
+        let phase = PHASES.iter().position(|phase| *phase == self.phase).expect("the list has every phase");
+        put_u64s(out, [self.lineage, self.family, self.generation, phase as u64]);
+        put_u64s(out, id_fields(&self.learners));
+        put_u64s(out, [self.since.history, self.since.position, self.trail.len() as u64]);
         for span in &self.trail {
             put_u64s(out, [span.first.index, span.first.digest, span.last]);
         }
@@ -124,9 +223,16 @@ impl Charter {
 
     /// Decodes the output of `put`. It stops at the end of the bytes, so a false count allocates nothing.
     pub fn take(bytes: &mut &[u8]) -> Option<Charter> {
-        let lineage = take_u64(bytes)?;
-        let since = Stamp { history: take_u64(bytes)?, position: take_u64(bytes)? };
-        let mut charter = Charter { lineage, since, trail: Vec::new(), pins: BTreeMap::new() };
+        let mut charter = Charter {
+            lineage: take_u64(bytes)?,
+            family: take_u64(bytes)?,
+            generation: take_u64(bytes)?,
+            phase: *PHASES.get(usize::try_from(take_u64(bytes)?).ok()?)?,
+            learners: take_ids(bytes)?,
+            since: Stamp { history: take_u64(bytes)?, position: take_u64(bytes)? },
+            trail: Vec::new(),
+            pins: BTreeMap::new(),
+        };
         for _ in 0..take_u64(bytes)? {
             charter.trail.push(Span { first: Position::take(bytes)?, last: take_u64(bytes)? });
         }

@@ -25,6 +25,8 @@ pub struct Current<S> {
     pub(crate) restores: u64,
     /// How many times an update, a member list or a snapshot has been applied to the state.
     pub(crate) changes: u64,
+    /// The program version that the application has declared.
+    pub(crate) program: u32,
     /// Why the state matches no version: one of its methods has panicked halfway, or it has loaded damaged bytes.
     failure: Option<Error>,
     /// The entry that the state is applying, or at which it has panicked.
@@ -33,7 +35,7 @@ pub struct Current<S> {
 
 impl<S> Current<S> {
     pub fn new(state: S, version: Version) -> Current<S> {
-        Current { state, version, restores: 0, changes: 0, failure: None, applying: None }
+        Current { state, version, restores: 0, changes: 0, program: 0, failure: None, applying: None }
     }
 
     /// Runs code that calls methods of the state. Fails if the state is no longer intact, and the replica must then
@@ -47,6 +49,15 @@ impl<S> Current<S> {
         };
         self.intact()?;
         Ok(result)
+    }
+
+    /// Whether the program knows the program version at this point. Otherwise the replica must stop. That happens only at
+    /// its start, because it enters no view of a later version.
+    fn understands(&mut self, version: &Version) -> bool {
+        if version.program > self.program {
+            self.failure = Some(Error::TooOld { group: version.program, own: self.program });
+        }
+        version.program <= self.program
     }
 
     /// Records that a snapshot with this version has replaced the state.
@@ -80,6 +91,9 @@ impl<S: StateMachine> Current<S> {
     /// Loads the state from a file, and applies the entries that the file has. If the state refuses the snapshot, it is
     /// unchanged. After any later failure, it is no longer intact.
     pub fn load_from(&mut self, snapshot: &mut Snapshot) -> io::Result<()> {
+        if !self.understands(&snapshot.version) {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
         self.state.load_from(&mut snapshot.state)?;
         let completed = self.complete_load(snapshot);
         if let Err(error) = &completed {
@@ -100,11 +114,15 @@ impl<S: StateMachine> Current<S> {
     /// Applies the entry that leads to `version`, and returns the outcome if a call has submitted that entry. The
     /// caller sets `self.version` after the last of its entries.
     pub fn apply(&mut self, entry: &Entry, version: &Version) -> Option<Outcome<S::Output>> {
+        if !self.understands(version) {
+            return None;
+        }
         self.applying = Some(version.stamp());
         let outcome = match &entry.content {
             Content::Update { sender, data } => {
                 self.changes += 1;
-                Some(Outcome::Applied(self.state.execute(Update::new(data, *sender, version.stamp()))))
+                let update = Update::new(data, *sender, version.stamp()).with_program_version(version.program);
+                Some(Outcome::Applied(self.state.execute(update)))
             }
             Content::Barrier => Some(Outcome::Passed(self.restores)),
             Content::Roster(roster) => {

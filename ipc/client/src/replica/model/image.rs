@@ -7,14 +7,14 @@
 use std::sync::Arc;
 
 use super::log::{Content, Entry, Log, Roster};
-use crate::replica::fields::{put_bytes, put_u64s, take_bytes, take_u64};
+use crate::replica::fields::{join_halves, put_bytes, put_u64s, take_bytes, take_halves, take_u64};
 use crate::replica::public::{Epoch, ReplicaId, Version};
 
-const UPDATE: u64 = 1;
-const BARRIER: u64 = 2;
-const ROSTER: u64 = 3;
+const UPDATE: u32 = 1;
+const BARRIER: u32 = 2;
+const ROSTER: u32 = 3;
 /// A roster that counts as an update.
-const WRITTEN_ROSTER: u64 = 4;
+const WRITTEN_ROSTER: u32 = 4;
 
 /// What follows a snapshot of `len` bytes in an image. `log` starts at the snapshot's state, and the view starts at log
 /// index `base`.
@@ -44,18 +44,22 @@ fn parse_log(mut rest: &[u8]) -> Option<Log> {
     Some(log)
 }
 
-/// Encodes an entry as its id, its kind and the fields of that kind. The log on disk has the same encoding.
+/// Encodes an entry as its id, its kind and the fields of that kind. A roster has its program version in the upper half of
+/// the kind. The log on disk has the same encoding.
 pub fn put_entry(image: &mut Vec<u8>, Entry { id, content }: &Entry) {
     match content {
         Content::Update { sender, data } => {
-            put_u64s(image, [*id, UPDATE].into_iter().chain(id_fields(sender)));
+            put_u64s(image, [*id, UPDATE.into()].into_iter().chain(id_fields(sender)));
             put_bytes(image, data);
         }
-        Content::Barrier => put_u64s(image, [*id, BARRIER]),
+        Content::Barrier => put_u64s(image, [*id, BARRIER.into()]),
         Content::Roster(roster) => {
-            let Roster { history, epoch, members, counts_as_update } = &**roster;
+            let Roster { history, epoch, members, counts_as_update, program } = &**roster;
             let kind = if *counts_as_update { WRITTEN_ROSTER } else { ROSTER };
-            put_u64s(image, [*id, kind, *history, epoch.ring, epoch.count, members.len() as u64]);
+            put_u64s(
+                image,
+                [*id, join_halves(*program, kind), *history, epoch.ring, epoch.count, members.len() as u64],
+            );
             put_u64s(image, members.iter().flat_map(id_fields));
         }
     }
@@ -63,14 +67,21 @@ pub fn put_entry(image: &mut Vec<u8>, Entry { id, content }: &Entry) {
 
 pub fn take_entry(rest: &mut &[u8]) -> Option<Entry> {
     let id = take_u64(rest)?;
-    let content = match take_u64(rest)? {
+    let (program, kind) = take_halves(rest)?;
+    let content = match kind {
         UPDATE => Content::Update { sender: take_id(rest)?, data: take_bytes(rest)?.to_vec() },
         BARRIER => Content::Barrier,
-        kind @ (ROSTER | WRITTEN_ROSTER) => {
+        ROSTER | WRITTEN_ROSTER => {
             let history = take_u64(rest)?;
             let epoch = Epoch::take(rest)?;
             let members = (0..take_u64(rest)?).map(|_| take_id(rest)).collect::<Option<_>>()?;
-            Content::Roster(Arc::new(Roster { history, epoch, members, counts_as_update: kind == WRITTEN_ROSTER }))
+            Content::Roster(Arc::new(Roster {
+                history,
+                epoch,
+                members,
+                counts_as_update: kind == WRITTEN_ROSTER,
+                program,
+            }))
         }
         _ => return None,
     };

@@ -17,6 +17,8 @@ pub struct Roster {
     pub members: Vec<ReplicaId>,
     /// Whether the entry makes its history as recent as an update would (see `View::form`).
     pub counts_as_update: bool,
+    /// The group's program version from this entry on.
+    pub program: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +66,7 @@ impl Entry {
             Content::Barrier => {}
             Content::Roster(roster) => {
                 version.enter(roster.history, roster.epoch);
+                version.program = roster.program;
                 if roster.counts_as_update {
                     version.mark_written();
                 }

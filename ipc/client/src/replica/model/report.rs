@@ -72,6 +72,8 @@ pub struct Account {
     pub is_bystander: bool,
     /// Whether its directory has files that were set aside.
     pub has_copies: bool,
+    /// The program version that its application has declared.
+    pub program: u32,
 }
 
 /// The highest numbers in some reports. A view derives its epoch and any new history id from them.
@@ -111,6 +113,19 @@ impl Report {
     /// Whether its sender has been in a view with a charter.
     pub fn is_chartered(&self) -> bool {
         self.charter().is_some() || self.register().is_some()
+    }
+
+    /// Whether release 0.7.0 cannot share a group with its sender.
+    pub fn is_exclusive(&self) -> bool {
+        self.is_chartered() || self.version.program > 0
+    }
+
+    /// The first lineage of those from which its log descends, and the latest restore or recovery among them.
+    pub fn descent(&self) -> Option<(u64, u64)> {
+        match self.charter() {
+            Some(charter) => Some((charter.family(), charter.generation())),
+            None => self.version.origin().map(|origin| (origin, 0)),
+        }
     }
 
     /// The lineage of its log, or else of its last view. An initial state has none.

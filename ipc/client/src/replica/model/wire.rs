@@ -17,7 +17,7 @@ use crate::Member;
 pub enum Audience {
     All = 1,
     /// Release 0.7.0 ignores the message, so it cannot count it in a view that it has formed by other rules.
-    Chartered = 2,
+    Later = 2,
 }
 
 /// Bytes in front of an update.
@@ -78,6 +78,10 @@ pub enum Frame<'a> {
     Preparing,
     /// Type 13: the sender has entered the view, and will not forget its epoch.
     Promise,
+    /// Type 14: all are to take the digest of their states at the present end of the log.
+    Compare,
+    /// Type 15: the index of that end, and 0, or 1 and the sender's digest.
+    Digest { index: u64, digest: Option<u64> },
 }
 
 impl Need {
@@ -125,6 +129,9 @@ impl<'a> Frame<'a> {
             Frame::Refusal { need, reason } => put(11, &need.fields(), reason),
             Frame::Preparing => put(12, &[], &[]),
             Frame::Promise => put(13, &[], &[]),
+            Frame::Compare => put(14, &[], &[]),
+            Frame::Digest { index, digest: None } => put(15, &[index, 0], &[]),
+            Frame::Digest { index, digest: Some(digest) } => put(15, &[index, 1, digest], &[]),
         }
     }
 
@@ -150,6 +157,8 @@ impl<'a> Frame<'a> {
             11 => Frame::Refusal { need: Need::take(&mut rest)?, reason: rest },
             12 => Frame::Preparing,
             13 => Frame::Promise,
+            14 => Frame::Compare,
+            15 => Frame::Digest { index: field()?, digest: take_option(&mut rest, take_u64)? },
             _ => return None,
         })
     }
@@ -210,7 +219,7 @@ fn account_bytes(account: Option<&Account>) -> Vec<u8> {
     put_u64s(&mut bytes, account.applied.fields());
     put_option(&mut bytes, account.charter.as_deref(), Charter::put);
     put_option(&mut bytes, account.register.as_ref(), Register::put);
-    put_u64s(&mut bytes, [account.is_bystander.into(), account.has_copies.into()]);
+    put_u64s(&mut bytes, [account.is_bystander.into(), account.has_copies.into(), account.program.into()]);
     bytes
 }
 
@@ -221,6 +230,7 @@ fn take_account(bytes: &mut &[u8]) -> Option<Account> {
         register: take_option(bytes, Register::take)?,
         is_bystander: take_u64(bytes)? != 0,
         has_copies: take_u64(bytes)? != 0,
+        program: take_u64(bytes)?.try_into().ok()?,
     })
 }
 

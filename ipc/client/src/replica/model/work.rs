@@ -25,6 +25,8 @@ pub struct Standing {
     pub epoch: Epoch,
     pub sets: NodeSets,
     pub charter: Option<Arc<Charter>>,
+    /// Whether the state has differed from that of a majority, so that the next start must give it up.
+    pub has_diverged: bool,
 }
 
 /// Entries that replace whatever the log has after a position.

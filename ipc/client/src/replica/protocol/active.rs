@@ -17,7 +17,7 @@ use crate::replica::model::image;
 use crate::replica::model::log::{Entry, Log};
 use crate::replica::model::wire::{Chunk, Frame, Need};
 use crate::replica::model::work::Done;
-use crate::replica::public::{StateMachine, Version, Wait};
+use crate::replica::public::{self, StateMachine, Version, Wait};
 use crate::replica::transfer::{Donation, Reception, Refusal, Role};
 use crate::{Error, Member, Result};
 
@@ -31,6 +31,7 @@ pub struct Active {
     holding: Holding,
     donation: Donation,
     must_promise: bool,
+    has_asked_to_vote: bool,
     /// The last index that this replica has acknowledged. One acknowledgement is in flight at a time, so each covers
     /// more entries as the load rises.
     sent_ack: Option<u64>,
@@ -65,7 +66,16 @@ impl Active {
         let role = if view.donor() == me { Role::Donor } else { Role::Substitute };
         let must_promise = view.needs_promises();
         let tally = Tally::new(&view);
-        Active { me, view, tally, holding, donation: Donation::new(role, now), must_promise, sent_ack: None }
+        Active {
+            me,
+            view,
+            tally,
+            holding,
+            donation: Donation::new(role, now),
+            must_promise,
+            has_asked_to_vote: false,
+            sent_ack: None,
+        }
     }
 
     /// Handles a frame that belongs to the view. After an error, the replica must stop.
@@ -87,7 +97,12 @@ impl Active {
                     reception.on_progress(sender, now);
                 }
             }
-            Frame::Promise | Frame::Report(_) | Frame::Restart | Frame::Close => {}
+            Frame::Promise
+            | Frame::Report(_)
+            | Frame::Restart
+            | Frame::Close
+            | Frame::Compare
+            | Frame::Digest { .. } => {}
         }
         Ok(())
     }
@@ -170,15 +185,16 @@ impl Active {
         }
     }
 
-    /// Applies the committed entries to the state, and calls `finish` for those that this replica has submitted.
+    /// Applies the committed entries up to the index `limit` to the state, and calls `finish` for those that this replica has submitted.
     pub fn apply_committed<S: StateMachine, T>(
         &self,
         ledger: &mut Ledger,
         queue: &mut Queue<T>,
         current: &mut Current<S>,
-        mut finish: impl FnMut(Call<T>, Outcome<S::Output>),
+        limit: u64,
+        finish: &mut impl FnMut(Call<T>, Outcome<S::Output>),
     ) {
-        let committed = self.tally.committed().unwrap_or(0);
+        let committed = self.tally.committed().unwrap_or(0).min(limit);
         while let Some(entry) = ledger.pop_until(committed) {
             let Some(outcome) = current.apply(&entry, ledger.log().start()) else { continue };
             if let Some(call) = queue.take(entry.id) {
@@ -211,7 +227,7 @@ impl Active {
     }
 
     /// The index of the view's last entry.
-    fn end(&self, ledger: &Ledger) -> u64 {
+    pub fn end(&self, ledger: &Ledger) -> u64 {
         match &self.holding {
             Holding::Nothing(reception) => reception.entries().end().index,
             Holding::Base(entries) => entries.end().index,
@@ -221,6 +237,20 @@ impl Active {
 
     pub fn view(&self) -> &View {
         &self.view
+    }
+
+    pub fn tally(&self) -> &Tally {
+        &self.tally
+    }
+
+    /// Returns true once if this replica is a learner that has caught up. The next view then counts its node.
+    pub fn take_promotion(&mut self) -> bool {
+        let has_caught_up = self.is_ready() && self.tally.ack_of(self.me).is_some();
+        if self.has_asked_to_vote || !has_caught_up || self.view.role(self.me) != public::Role::Learner {
+            return false;
+        }
+        self.has_asked_to_vote = true;
+        true
     }
 
     /// Whether the replica has the view's log, and a majority has its first entry.

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::cluster::Cluster;
-use super::guarantee;
+use super::{guarantee, voters};
 use crate::replica::model::report::{self, Report, Reports};
 use crate::replica::public::Wait;
 use crate::Member;
@@ -18,7 +18,7 @@ pub fn choose(reports: &mut Reports, cluster: &Cluster) -> Result<(), Wait> {
     if reports.values().all(|report| !overrules(latest, report)) {
         return Ok(());
     }
-    let configured = guarantee::configured_set(reports, latest, cluster);
+    let configured = voters::electorate(reports, latest, cluster);
     let is_majority = |nodes: &BTreeSet<u32>| configured.is_majority(configured.count(nodes));
     let present = nodes_with_directories(reports, |_| true);
     let mut remaining = reports.clone();
@@ -30,7 +30,7 @@ pub fn choose(reports: &mut Reports, cluster: &Cluster) -> Result<(), Wait> {
         remaining.remove(&member);
     }
     // The absent nodes may decide. With too few present, the view waits for them in any case.
-    let absent = BTreeSet::from_iter(cluster.listed.difference(&present).copied());
+    let absent = BTreeSet::from_iter(configured.named().difference(&present).copied());
     if is_majority(&present) && configured.absent(&present) > 0 && !guarantee::is_waived(reports, &absent) {
         return Err(Wait::AbsentNodes(Vec::from_iter(absent)));
     }

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use super::cluster::Cluster;
 use super::forming::{Forming, REPORT_TIMEOUT};
 use super::ledger::Ledger;
-use super::lineage::{self, Rules};
+use super::lineage::{self, Refusal};
 use super::older::OlderMembers;
 use super::reporter::Reporter;
 use super::view::{View, HISTORY_SPREAD};
@@ -33,7 +33,7 @@ pub enum Transition {
     Refuse,
     Enter(Box<View>),
     /// The replica's directory does not belong to the group.
-    Stop(Error),
+    Stop(Box<Refusal>),
 }
 
 enum Stage {
@@ -53,6 +53,8 @@ enum Stage {
 pub struct ViewChange {
     me: Member,
     cluster: Cluster,
+    /// The nodes to which the application has restricted the group, if any.
+    chosen: BTreeSet<u32>,
     stage: Stage,
     older: OlderMembers,
     /// Whether this replica's report is sent and not delivered yet. A report is valid for whichever view delivers it,
@@ -65,9 +67,10 @@ pub struct ViewChange {
 }
 
 impl ViewChange {
-    pub fn new(me: Member) -> ViewChange {
+    pub fn new(me: Member, chosen: BTreeSet<u32>) -> ViewChange {
         ViewChange {
             me,
+            chosen,
             cluster: Cluster::default(),
             stage: Stage::Collecting(Forming::default()),
             older: OlderMembers::default(),
@@ -88,18 +91,20 @@ impl ViewChange {
 
     /// Sets the configured nodes. No view has to end for that before the first ring event, when `nodes` is 0.
     pub fn set_nodes(&mut self, nodes: u64, listed: &BTreeSet<u32>) {
-        let has_changed = self.cluster.nodes != nodes || self.cluster.listed != *listed;
+        let mut next = Cluster { nodes, listed: listed.clone(), ..self.cluster.clone() };
+        next.restrict(&self.chosen);
+        let has_changed = self.cluster.nodes != next.nodes || self.cluster.listed != next.listed;
         if nodes > 0 && has_changed {
             self.request_restart();
         }
-        self.cluster.nodes = nodes;
-        self.cluster.listed.clone_from(listed);
+        self.cluster = next;
     }
 
     /// Applies a change of the group or the ring, which always ends the view.
     pub fn on_change(&mut self, change: impl FnOnce(&mut Cluster)) -> Result<()> {
         let nodes = self.cluster.nodes;
         change(&mut self.cluster);
+        self.cluster.restrict(&self.chosen);
         // A ring with unlisted nodes changes the cluster's size. A report in flight still has the previous size.
         if self.report_in_flight && self.cluster.nodes != nodes {
             self.request_restart();
@@ -150,8 +155,8 @@ impl ViewChange {
         if reports.len() != self.cluster.members.len() {
             return Transition::Stay;
         }
-        if let Some(error) = self.refusal(reports) {
-            return Transition::Stop(error);
+        if let Some(refusal) = self.refusal(reports) {
+            return Transition::Stop(refusal);
         }
         match View::form(reports, &self.cluster) {
             // Release 0.7.0 has not read the report of a refused member, and waits for it (see `lineage`).
@@ -168,8 +173,8 @@ impl ViewChange {
         }
     }
 
-    fn refusal(&self, reports: &Reports) -> Option<Error> {
-        lineage::admit(reports, &self.cluster).ok()?.refused.remove(&self.me)
+    fn refusal(&self, reports: &Reports) -> Option<Box<Refusal>> {
+        lineage::admit(reports, &self.cluster).ok()?.refused.remove(&self.me).map(Box::new)
     }
 
     /// Handles a proposal to form the view without the silent members. Several members may send one for the same view,
@@ -177,7 +182,7 @@ impl ViewChange {
     pub fn on_close(&mut self) -> Transition {
         let view = match &self.stage {
             Stage::Collecting(forming) => match self.refusal(forming.reports()) {
-                Some(error) => return Transition::Stop(error),
+                Some(refusal) => return Transition::Stop(refusal),
                 None => View::form(forming.reports(), &self.cluster).ok(),
             },
             Stage::Blocked(_) => None,
@@ -247,7 +252,7 @@ impl ViewChange {
             }
             Stage::Collecting(_) | Stage::Outside if can_report => {
                 let report = reporter.report(ledger, &self.cluster);
-                let audience = if report.is_chartered() { Audience::Chartered } else { Audience::All };
+                let audience = if report.is_exclusive() { Audience::Later } else { Audience::All };
                 self.report_in_flight = offer(audience, Frame::Report(Box::new(report)))?;
             }
             _ => {}
@@ -286,8 +291,5 @@ impl ViewChange {
 /// A member of release 0.7.0 would answer the closing of a view that it cannot form with a new report, which would end
 /// that view again.
 fn close_audience(reports: &Reports, cluster: &Cluster) -> Audience {
-    match lineage::admit(reports, cluster) {
-        Ok(admission) if admission.rules == Rules::Chartered => Audience::Chartered,
-        _ => Audience::All,
-    }
+    View::form(reports, cluster).map_or(Audience::All, |view| view.audience())
 }

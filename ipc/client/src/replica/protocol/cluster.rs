@@ -21,6 +21,20 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Makes it a cluster of only the `chosen` nodes, unless there are none. A node that the nodelist lacks drops out.
+    pub fn restrict(&mut self, chosen: &BTreeSet<u32>) {
+        if chosen.is_empty() {
+            return;
+        }
+        self.listed.retain(|node| chosen.contains(node));
+        if self.listed.is_empty() {
+            self.listed.clone_from(chosen);
+        }
+        if self.nodes > 0 {
+            self.nodes = self.listed.len() as u64;
+        }
+    }
+
     /// The members that have not reported.
     pub fn silent(&self, reports: &Reports) -> Vec<Member> {
         self.members.iter().copied().filter(|member| !reports.contains_key(member)).collect()

@@ -7,8 +7,8 @@ use super::lineage::Admission;
 use super::speakers::Speakers;
 use super::view::View;
 use crate::replica::model::charter::{Charter, Step};
+use crate::replica::model::nodes::NodeSet;
 use crate::replica::model::register::Register;
-use crate::replica::public::Remark;
 use crate::Member;
 
 #[derive(Debug)]
@@ -20,7 +20,6 @@ pub struct Durable {
     speakers: Speakers,
     /// The participants that have applied updates which the base lacks.
     overruled: BTreeSet<Member>,
-    left_out: Vec<Member>,
 }
 
 impl Durable {
@@ -31,7 +30,8 @@ impl Durable {
         lineage: u64,
         overruled: BTreeSet<Member>,
     ) -> Durable {
-        let nodes = BTreeSet::from_iter(view.first_sets().iter().flat_map(|set| set.named()).copied());
+        let mut nodes = view.learners().clone();
+        nodes.extend(view.first_sets().iter().flat_map(NodeSet::named));
         let charter_of = |member: Member| admission.reports[&member].charter().map(Arc::as_ref);
         let step = Step {
             lineage,
@@ -39,12 +39,15 @@ impl Durable {
             first: view.base().position.after(view.unique_id()),
             speakers: BTreeMap::from_iter(speakers.members().map(|member| (member.node, charter_of(member)))),
             nodes: &nodes,
+            voters: view.voters().size(),
+            learners: view.learners(),
+            descent: if view.starts_family() { None } else { admission.reports[&view.donor()].descent() },
         };
         let charter = Arc::new(Charter::after(view.base_charter().map(Arc::as_ref), &step));
         let mut register = Register::new(lineage);
         register.merge(speakers.register());
         register.retain(&nodes);
-        Durable { charter, register, speakers, overruled, left_out: admission.left_out.clone() }
+        Durable { charter, register, speakers, overruled }
     }
 
     pub fn charter(&self) -> &Arc<Charter> {
@@ -61,12 +64,5 @@ impl Durable {
 
     pub fn is_overruled(&self, member: Member) -> bool {
         self.overruled.contains(&member)
-    }
-
-    pub fn remark(&self) -> Option<Remark> {
-        if self.left_out.is_empty() {
-            return None;
-        }
-        Some(Remark::LeftOut(self.left_out.clone()))
     }
 }

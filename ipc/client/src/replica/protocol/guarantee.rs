@@ -26,6 +26,8 @@ pub struct Terms {
     pub base_sets: NodeSets,
     /// The sets that must each commit the view's first entry. The last one is the configured set.
     pub sets: NodeSets,
+    /// The nodes that are configured, but not in that set (see `voters`).
+    pub learners: BTreeSet<u32>,
 }
 
 /// The nodes that take part.
@@ -36,10 +38,15 @@ pub struct Attendance {
 }
 
 /// The terms of a view that continues the log of the report `best`, or what the view must wait for.
-pub fn decide(reports: &Reports, best: &Report, attendance: &Attendance, cluster: &Cluster) -> Result<Terms, Wait> {
+pub fn decide(
+    reports: &Reports,
+    best: &Report,
+    attendance: &Attendance,
+    configured: NodeSet,
+    cluster: &Cluster,
+) -> Result<Terms, Wait> {
     let silent = cluster.silent(reports);
-    let configured = configured_set(reports, best, cluster);
-    let present = attendance.present.len() as u64;
+    let present = configured.count(&attendance.present);
     let nodes = configured.size();
     let base_sets = best.log_sets.clone();
     let earlier = if base_sets.is_empty() { vec![configured.clone()] } else { earlier_sets(reports, best) };
@@ -70,7 +77,8 @@ pub fn decide(reports: &Reports, best: &Report, attendance: &Attendance, cluster
     if !is_guaranteed && present < nodes {
         let waits_for_all = reports.values().any(|report| report.waits_for_all);
         let can_recover = |set| attendance.guarantees(set) || attendance.can_recover(set, &configured);
-        let absent = BTreeSet::from_iter(cluster.listed.difference(&attendance.present).copied());
+        let nodes = if best.is_chartered() { configured.named() } else { &cluster.listed };
+        let absent = BTreeSet::from_iter(nodes.difference(&attendance.present).copied());
         let should_wait = waits_for_all || earlier.iter().all(can_recover);
         if should_wait && !is_waived(reports, &absent) {
             return Err(Wait::AbsentNodes(Vec::from_iter(absent)));
@@ -79,7 +87,15 @@ pub fn decide(reports: &Reports, best: &Report, attendance: &Attendance, cluster
     let absent = joint.iter().map(|set| set.absent(&attendance.present)).fold(0, u64::max);
     let is_inherited = earlier.iter().all(|set| set.is_majority(set.count(&attendance.present)));
     let sets = if is_guaranteed { joint } else { NodeSets::from([configured]) };
-    Ok(Terms { is_guaranteed, absent, is_inherited, is_complete: present >= nodes, base_sets, sets })
+    Ok(Terms {
+        is_guaranteed,
+        absent,
+        is_inherited,
+        is_complete: present >= nodes,
+        base_sets,
+        sets,
+        learners: BTreeSet::new(),
+    })
 }
 
 impl Attendance {
@@ -143,10 +159,15 @@ pub fn is_waived(reports: &Reports, absent: &BTreeSet<u32>) -> bool {
 /// The set that the view is to have. While a reload has reached only some members, it has the nodes of all their
 /// configurations.
 pub fn configured_set(reports: &Reports, best: &Report, cluster: &Cluster) -> NodeSet {
-    let size = reports.values().map(|report| report.nodes).fold(0, u64::max);
-    let members = BTreeSet::from_iter(cluster.members.iter().map(|member| member.node));
-    let listed = reports.values().flat_map(|report| &report.listed);
-    let named = BTreeSet::from_iter(listed.chain(&members).copied());
+    // In a durable group, a replica without a directory has no say, and a replica on a node that none lists has none.
+    let has_directory = reports.values().any(|report| report.has_directory);
+    let is_durable = has_directory && best.is_chartered();
+    let counted = || reports.values().filter(|report| report.has_directory || !is_durable);
+    let size = counted().map(|report| report.nodes).fold(0, u64::max);
+    let mut named = BTreeSet::from_iter(counted().flat_map(|report| &report.listed).copied());
+    if !is_durable || named.is_empty() {
+        named.extend(cluster.members.iter().map(|member| member.node));
+    }
     let mut set = NodeSet::new(size.max(named.len() as u64), named);
     // Without a nodelist, the set keeps the names of the absent nodes, so that those count when they return.
     if let Some(last) = best.log_sets.last() {

@@ -203,6 +203,10 @@ impl Journal {
         self.standing.sets = sets;
     }
 
+    pub fn mark_diverged(&mut self) {
+        self.standing.has_diverged = true;
+    }
+
     pub fn set_charter(&mut self, charter: Option<Arc<Charter>>) {
         self.standing.charter = charter;
     }

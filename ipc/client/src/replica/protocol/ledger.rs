@@ -168,8 +168,21 @@ impl Ledger {
         }
     }
 
-    pub fn account(&self) -> Account {
+    /// Has the next batch record that the state is wrong.
+    pub fn mark_diverged(&mut self) {
+        if let Some(directory) = &mut self.directory {
+            directory.journal.mark_diverged();
+        }
+    }
+
+    pub fn charter(&self) -> Option<&Charter> {
+        self.charter.as_deref()
+    }
+
+    /// `program` is the version that the application has declared.
+    pub fn account(&self, program: u32) -> Account {
         Account {
+            program,
             applied: self.log.start().clone(),
             charter: self.charter.clone(),
             register: self.register.clone(),

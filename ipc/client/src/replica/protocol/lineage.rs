@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cluster::Cluster;
-use super::guarantee;
+use super::voters;
 use crate::replica::model::report::{self, Report, Reports};
-use crate::replica::public::{Stamp, Wait};
+use crate::replica::public::{Loss, Stamp, Wait};
 use crate::{Error, Member};
 
 /// The rules by which a view forms.
@@ -27,10 +27,16 @@ pub struct Admission {
     pub reports: Reports,
     /// The cluster, without the members for which the view does not wait.
     pub cluster: Cluster,
-    /// The members that must stop, and why.
-    pub refused: BTreeMap<Member, Error>,
+    pub refused: BTreeMap<Member, Refusal>,
     /// The members of release 0.7.0 that cannot take part.
     pub left_out: Vec<Member>,
+}
+
+/// Why a member must stop, and what it reports first.
+#[derive(Debug)]
+pub struct Refusal {
+    pub error: Error,
+    pub loss: Option<Loss>,
 }
 
 /// The reports of one lineage.
@@ -42,31 +48,39 @@ struct Camp<'a> {
 
 pub fn admit(all: &Reports, cluster: &Cluster) -> Result<Admission, Wait> {
     let has_previous = all.values().any(|report| report.account.is_none());
-    let rules = if has_previous { Rules::Previous } else { Rules::Plain };
+    let has_program_version = all.values().any(|report| !report.is_chartered() && report.is_exclusive());
+    let rules = if has_previous && !has_program_version { Rules::Previous } else { Rules::Plain };
     let refused = BTreeMap::new();
     let mut admission =
         Admission { rules, reports: all.clone(), cluster: cluster.clone(), refused, left_out: Vec::new() };
     let has_only_directories = !has_previous && all.values().all(|report| report.has_directory);
-    if !has_only_directories && !all.values().any(Report::is_chartered) {
-        return Ok(admission);
+    if has_only_directories || all.values().any(Report::is_chartered) {
+        if let Some(winner) = prevailing(all, cluster)? {
+            admission.follow(&winner, all);
+        }
     }
-    let Some(winner) = prevailing(all, cluster)? else { return Ok(admission) };
-    let of_winner = |report: &Report| report.lineage() == Some(winner.lineage);
-    if all.values().any(|report| of_winner(report) && report.is_chartered()) {
-        admission.rules = Rules::Chartered;
-    }
-    for (member, report) in all {
-        if report.account.is_none() && admission.rules == Rules::Chartered {
+    if admission.rules != Rules::Previous {
+        for (member, _) in all.iter().filter(|(_, report)| report.account.is_none()) {
             admission.left_out.push(*member);
             admission.exclude(*member);
-        } else if report.lineage().is_some() && !of_winner(report) {
-            admission.take_stranger(*member, report, &winner);
         }
     }
     Ok(admission)
 }
 
 impl Admission {
+    fn follow(&mut self, winner: &Camp<'_>, all: &Reports) {
+        let of_winner = |report: &Report| report.lineage() == Some(winner.lineage);
+        if all.values().any(|report| of_winner(report) && report.is_chartered()) {
+            self.rules = Rules::Chartered;
+        }
+        for (member, report) in all {
+            if report.account.is_some() && report.lineage().is_some() && !of_winner(report) {
+                self.take_stranger(*member, report, winner);
+            }
+        }
+    }
+
     /// Decides on a member of another lineage. It may follow the winner if it has nothing to lose. A replica in memory
     /// has no files to keep, so its loss handler decides.
     fn take_stranger(&mut self, member: Member, report: &Report, winner: &Camp<'_>) {
@@ -77,7 +91,7 @@ impl Admission {
         // Its reports would keep any member of release 0.7.0 out of the group.
         let brings_charter = report.is_chartered() && self.rules != Rules::Chartered;
         if would_lose || brings_charter {
-            self.refused.insert(member, refusal(report.version.stamp(), winner));
+            self.refused.insert(member, refusal(report, winner));
             self.exclude(member);
         } else if let Some(report) = self.reports.get_mut(&member) {
             report.withdraw_log();
@@ -96,6 +110,7 @@ impl Admission {
 /// The lineage that the view continues. `None` if no member has one.
 fn prevailing<'a>(all: &'a Reports, cluster: &Cluster) -> Result<Option<Camp<'a>>, Wait> {
     let mut camps = camps(all);
+    camps.retain(|camp| !all.values().any(|other| supersedes(other, camp.best)));
     // A lineage without updates yields, as a history does.
     if camps.iter().any(|camp| camp.best.has_data()) {
         camps.retain(|camp| camp.best.has_data());
@@ -104,7 +119,7 @@ fn prevailing<'a>(all: &'a Reports, cluster: &Cluster) -> Result<Option<Camp<'a>
         return Ok(camps.pop());
     }
     let has_majority = |camp: &Camp<'_>| {
-        let configured = guarantee::configured_set(all, camp.best, cluster);
+        let configured = voters::electorate(all, camp.best, cluster);
         configured.is_majority(configured.count(&camp.nodes))
     };
     if let Some(place) = camps.iter().position(has_majority) {
@@ -132,16 +147,32 @@ fn camps(all: &Reports) -> Vec<Camp<'_>> {
 /// Whether this lineage has all updates in the directories of the others.
 fn costs_nothing(camp: &Camp<'_>, all: &Reports) -> bool {
     let mut others = all.values().filter(|it| it.has_directory && it.has_data() && it.lineage() != Some(camp.lineage));
-    others.all(|other| camp.best.has_updates_of(other, &other.version))
+    others.all(|other| camp.best.has_updates_of(other, &other.version) || supersedes(camp.best, other))
 }
 
-fn refusal(own: Stamp, winner: &Camp<'_>) -> Error {
-    let theirs = winner.best.version.stamp();
+/// Whether an operator has restored or recovered the group since the log of `earlier`, and `later` comes from that. This
+/// is the one exception to the rule of the majority.
+fn supersedes(later: &Report, earlier: &Report) -> bool {
+    match (later.descent(), earlier.descent()) {
+        (Some((family, generation)), Some((other, previous))) => family == other && generation > previous,
+        _ => false,
+    }
+}
+
+fn refusal(report: &Report, winner: &Camp<'_>) -> Refusal {
+    let describe = |stamp: Stamp| format!("history {} up to position {}", stamp.history, stamp.position);
+    let own = describe(report.version.stamp());
+    let theirs = describe(winner.best.version.stamp());
     let nodes = Vec::from_iter(winner.nodes.iter().map(u32::to_string)).join(" and ");
-    Error::Foreign(format!(
-        "its directory has history {} up to position {}, but the group has history {} up to position {} on node \
-         {nodes}. The directory comes from another cluster, or one of the two has gone on without a majority. Its \
-         files are unchanged. To follow the group, rename the directory and start the replica again",
-        own.history, own.position, theirs.history, theirs.position
-    ))
+    let mut cause = "The directory comes from another cluster, or one of the two has gone on without a majority";
+    let mut loss = None;
+    if supersedes(winner.best, report) {
+        cause = "An operator has restored or recovered the group without the last updates of this directory";
+        loss = Some(Loss::Discards { own: report.version.clone(), adopted: winner.best.version.clone() });
+    }
+    let error = Error::Foreign(format!(
+        "its directory has {own}, but the group has {theirs} on node {nodes}. {cause}. Its files are unchanged. To \
+         follow the group, rename the directory and start the replica again"
+    ));
+    Refusal { error, loss }
 }

@@ -26,6 +26,7 @@
 //! | `Ledger` | how the log ranks, what is written to the directory, and what counts as held |
 //! | `ViewChange` | when a view ends, and which one comes next |
 //! | `Reporter` | what the replica reports about itself |
+//! | `Comparer` | when the states are compared, and which of them is wrong |
 //! | `Lease` | when a hung candidate of an election departs |
 
 mod active;
@@ -33,8 +34,10 @@ mod branches;
 mod change;
 mod cluster;
 mod compaction;
+mod comparer;
 mod donors;
 mod durable;
+mod figures;
 mod forming;
 mod guarantee;
 mod journal;
@@ -47,6 +50,7 @@ mod reporter;
 mod speakers;
 mod tally;
 mod view;
+mod voters;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -56,16 +60,19 @@ use std::time::{Duration, Instant};
 use self::active::{Active, BUFFERED_MAX};
 use self::change::{Transition, ViewChange};
 pub use self::cluster::Cluster;
+use self::comparer::Comparer;
 pub use self::journal::Urgency;
 use self::lease::Lease;
 pub use self::lease::LeaseRequest;
 use self::ledger::Ledger;
+use self::lineage::Refusal;
 pub use self::queue::Call;
 use self::queue::Queue;
 use self::reporter::Reporter;
 #[cfg(test)]
 pub use self::tally::Tally;
 pub use self::view::View;
+use crate::replica::model::charter::Charter;
 use crate::replica::model::current::{Current, Outcome};
 use crate::replica::model::wire::{self, Audience, Frame};
 use crate::replica::model::work::{Batch, Done, Job, Recovered};
@@ -100,6 +107,8 @@ enum Phase {
     /// The view has a loss to report, and the loss handler must not run inside the state's method for a snapshot. The
     /// replica receives nothing until that method has returned.
     Deferred(Box<View>),
+    /// The same for a loss with which the replica stops.
+    Refused(Box<Refusal>),
     Active(Box<Active>),
 }
 
@@ -125,6 +134,7 @@ pub struct Protocol<T> {
     ledger: Ledger,
     change: ViewChange,
     reporter: Reporter,
+    comparer: Comparer,
     /// The file to which the state is writing a snapshot.
     saving: Option<u64>,
     lease: Option<Lease>,
@@ -132,8 +142,9 @@ pub struct Protocol<T> {
     donor_timeout: Duration,
     /// Whether it has left a view in `on_overrun`, and has not held a view's log since.
     was_overrun: bool,
-    /// Whether a view has found its directory behind what its node had acknowledged.
-    was_outdated: bool,
+    /// The remarks about its start, which stay.
+    remarks: Vec<Remark>,
+    has_saved_state: bool,
     /// Bytes of its own updates that are sent and not delivered yet.
     in_flight: usize,
     on_loss: LossHandler,
@@ -191,6 +202,7 @@ impl<T> Protocol<T> {
         }
         if active.holds_log() {
             active.send_ack(&self.ledger, offer)?;
+            self.comparer.send(offer)?;
             self.send_entries(offer)?;
         } else {
             self.ask_for_base(offer, now)?;
@@ -201,7 +213,7 @@ impl<T> Protocol<T> {
 
     /// Multicasts the queued calls. Even their sender logs them only when the group delivers them.
     fn send_entries(&mut self, offer: &mut Offer<'_>) -> Result<()> {
-        if !self.quorate || self.ledger.log().bytes() >= UNCOMMITTED_MAX {
+        if self.lacks_quorum() || self.ledger.log().bytes() >= UNCOMMITTED_MAX {
             return Ok(());
         }
         let quota = IN_FLIGHT_MAX / self.change.cluster().members.len().max(1);
@@ -260,10 +272,24 @@ impl<T> Protocol<T> {
     fn on_frame_of_view(&mut self, sender: Member, frame: Frame<'_>, now: Instant) -> Result<()> {
         let Some(active) = self.phase.active_mut() else { return Ok(()) };
         let is_ack = matches!(frame, Frame::Ack(_));
-        active.on_frame(sender, frame, &mut self.ledger, now)?;
+        match frame {
+            _ if !active.view().participants().contains_key(&sender) => {}
+            Frame::Compare => self.comparer.on_compare(active.end(&self.ledger), now),
+            Frame::Digest { index, digest } => {
+                let judged = self.comparer.on_digest(self.me, (sender, index, digest), active.view(), active.tally());
+                if judged.is_err() {
+                    self.ledger.mark_diverged();
+                }
+                judged?;
+            }
+            frame => active.on_frame(sender, frame, &mut self.ledger, now)?,
+        }
         active.try_adopt(&mut self.ledger, &mut self.queue, now);
         if is_ack && active.held_by_all().is_some() {
             self.change.reset_timeout();
+        }
+        if is_ack && active.take_promotion() {
+            self.change.request_restart();
         }
         if active.is_overrun() {
             return self.on_overrun();
@@ -303,7 +329,7 @@ impl<T> Protocol<T> {
         &mut self,
         current: &mut Current<S>,
         now: Instant,
-        finish: impl FnMut(Call<T>, Outcome<S::Output>),
+        mut finish: impl FnMut(Call<T>, Outcome<S::Output>),
     ) -> Result<()> {
         current.call(|current| {
             let Some(active) = self.phase.active_mut() else { return };
@@ -317,7 +343,11 @@ impl<T> Protocol<T> {
                 return;
             }
             self.was_overrun = false;
-            active.apply_committed(&mut self.ledger, &mut self.queue, current, finish);
+            if let Some(index) = self.comparer.awaited_index() {
+                active.apply_committed(&mut self.ledger, &mut self.queue, current, index, &mut finish);
+                self.comparer.on_applied(self.ledger.log().start().position.index, || current.state.state_digest());
+            }
+            active.apply_committed(&mut self.ledger, &mut self.queue, current, u64::MAX, &mut finish);
             if !self.ledger.has_directory() && active.must_donate_snapshot() {
                 active.donate(&current.state, self.ledger.log());
             }
@@ -329,7 +359,8 @@ impl<T> Protocol<T> {
 impl<T> Protocol<T> {
     /// `seed` must be random, and `clock` is the time in nanoseconds since 1970.
     pub fn new(me: Member, seed: u64, clock: u64, options: ReplicaOptions) -> Protocol<T> {
-        let outlives_restarts = options.saved.is_some() || options.directory.is_some();
+        let has_saved_state = options.saved.is_some();
+        let outlives_restarts = has_saved_state || options.directory.is_some();
         let waits_for_all = options.waits_for_all.unwrap_or(outlives_restarts);
         let version = match options.saved {
             Some(version) => version,
@@ -342,13 +373,15 @@ impl<T> Protocol<T> {
             phase: Phase::Changing,
             queue: Queue::new(seed),
             ledger: Ledger::new(me, version),
-            change: ViewChange::new(me),
-            reporter: Reporter::new(seed, clock, waits_for_all),
+            change: ViewChange::new(me, options.nodes),
+            reporter: Reporter::new(seed, clock, waits_for_all, options.program_version),
             saving: None,
             lease: options.lease.map(Lease::new),
             donor_timeout: DONOR_TIMEOUT,
             was_overrun: false,
-            was_outdated: false,
+            remarks: Vec::new(),
+            has_saved_state,
+            comparer: Comparer::default(),
             in_flight: 0,
             on_loss: options.on_loss,
             loss: None,
@@ -358,11 +391,16 @@ impl<T> Protocol<T> {
 
     /// Wraps the state with which this replica starts.
     pub fn wrap_state<S>(&self, state: S) -> Current<S> {
-        Current::new(state, self.version().clone())
+        let mut current = Current::new(state, self.version().clone());
+        current.program = self.reporter.program();
+        current
     }
 
     /// Continues from the contents of a directory. It must be called before the first event.
     pub fn recover(&mut self, recovered: Recovered, now: Instant) {
+        if self.has_saved_state && recovered.state.is_some() {
+            self.remarks.push(Remark::IgnoredVersion);
+        }
         self.reporter.recover(&recovered.standing);
         self.ledger.recover(recovered, now);
     }
@@ -406,13 +444,26 @@ impl<T> Protocol<T> {
                 self.reporter.promise(&mut self.ledger);
             }
             Transition::Enter(view) => self.enter(view, now)?,
-            Transition::Stop(error) => return Err(error),
+            Transition::Stop(refusal) => return self.obey(refusal),
         }
         Ok(())
     }
 
+    /// Stops the replica, whatever its application says to the loss.
+    fn obey(&mut self, refusal: Box<Refusal>) -> Result<()> {
+        if self.saving.is_some() {
+            self.phase = Phase::Refused(refusal);
+            return Ok(());
+        }
+        if let Some(loss) = &refusal.loss {
+            self.tell(loss)?;
+        }
+        Err(refusal.error)
+    }
+
     fn end_view(&mut self) {
         self.phase = Phase::Changing;
+        self.comparer.end_view();
         if let Some(jobs) = self.ledger.jobs() {
             jobs.discard_transfers();
         }
@@ -420,6 +471,9 @@ impl<T> Protocol<T> {
 
     /// Reports the losses first, because the application may refuse them, and the replica must then be unchanged.
     fn enter(&mut self, view: Box<View>, now: Instant) -> Result<()> {
+        if view.program() > self.reporter.program() {
+            return Err(Error::TooOld { group: view.program(), own: self.reporter.program() });
+        }
         let mut losses = Vec::from_iter(view.shared_loss());
         let mut is_overruled = false;
         if !self.ledger.log().contains(view.base().position) {
@@ -437,7 +491,10 @@ impl<T> Protocol<T> {
         if let Some(lease) = &mut self.lease {
             lease.on_view();
         }
-        self.was_outdated |= view.durable().is_some_and(|durable| durable.speakers().is_outdated(self.me));
+        let is_outdated = view.durable().is_some_and(|durable| durable.speakers().is_outdated(self.me));
+        if is_outdated && !self.remarks.contains(&Remark::Outdated) {
+            self.remarks.push(Remark::Outdated);
+        }
         self.ledger.enter(&view, is_overruled);
         self.reporter.on_view(&view, self.me);
         self.reporter.promise(&mut self.ledger);
@@ -452,14 +509,18 @@ impl<T> Protocol<T> {
     }
 
     fn report_loss(&mut self, loss: Loss) -> Result<()> {
-        // The panic hook has printed the message of a panic.
-        let answer = catch_unwind(AssertUnwindSafe(|| (self.on_loss)(&loss)));
-        match answer {
-            Ok(OnLoss::Continue) => self.loss = Some(loss),
-            Ok(OnLoss::Stop) => return Err(Error::Lost(Box::new(loss))),
-            Err(_) => return Err(Error::Stopped("its loss handler has panicked")),
+        let answer = self.tell(&loss)?;
+        if answer == OnLoss::Stop && !matches!(loss, Loss::Recovered { .. }) {
+            return Err(Error::Lost(Box::new(loss)));
         }
+        self.loss = Some(loss);
         Ok(())
+    }
+
+    fn tell(&mut self, loss: &Loss) -> Result<OnLoss> {
+        // The panic hook has printed the message of a panic.
+        let answer = catch_unwind(AssertUnwindSafe(|| (self.on_loss)(loss)));
+        answer.map_err(|_| Error::Stopped("its loss handler has panicked"))
     }
 
     /// Asks for a transfer, and starts a view if no donor answers for too long.
@@ -504,6 +565,7 @@ impl<T> Protocol<T> {
         }
         match std::mem::replace(&mut self.phase, Phase::Changing) {
             Phase::Deferred(view) => return self.enter(view, now),
+            Phase::Refused(refusal) => return self.obey(refusal),
             phase => self.phase = phase,
         }
         Ok(())
@@ -532,6 +594,15 @@ impl<T> Protocol<T> {
     pub fn expire(&mut self, now: Instant) {
         self.queue.expire(now, &Error::Unavailable(self.obstacle()));
         self.check_lease(now);
+        if let Some(active) = self.phase.active() {
+            self.comparer.expire(active.view(), active.tally(), now);
+            self.comparer.check_period(self.me, active.view(), self.ledger.log().start().position.index, now);
+        }
+    }
+
+    /// Has all members compare their digests.
+    pub fn request_comparison(&mut self) {
+        self.comparer.request();
     }
 
     pub fn request_lease(&mut self, request: LeaseRequest, now: Instant) {
@@ -586,12 +657,12 @@ impl<T> Protocol<T> {
     pub fn can_receive(&self) -> bool {
         let backlog = self.ledger.log_backlog() + self.ledger.snapshot_backlog();
         let is_overrun = self.saving.is_some() && self.ledger.log().bytes() > BUFFERED_MAX;
-        backlog < BACKLOG_MAX && !is_overrun && !matches!(self.phase, Phase::Deferred(_))
+        backlog < BACKLOG_MAX && !is_overrun && !matches!(self.phase, Phase::Deferred(_) | Phase::Refused(_))
     }
 
     /// Succeeds if the replica is current and accepts updates; otherwise the error says why not.
     pub fn readiness(&self) -> Result<()> {
-        if !self.quorate {
+        if self.lacks_quorum() {
             return Err(Error::Unavailable(Wait::Quorum));
         }
         if let Some(active) = self.phase.active() {
@@ -605,14 +676,25 @@ impl<T> Protocol<T> {
         Err(Error::Unavailable(self.obstacle()))
     }
 
+    /// The charter of its view, or else of its log.
+    fn charter(&self) -> Option<&Charter> {
+        let durable = self.phase.active().and_then(|active| active.view().durable());
+        durable.map(|durable| &**durable.charter()).or(self.ledger.charter())
+    }
+
+    /// The survivors that an operator has recovered are too few for quorum.
+    fn lacks_quorum(&self) -> bool {
+        !self.quorate && !self.charter().is_some_and(Charter::needs_no_quorum)
+    }
+
     /// The reason why pending calls have no result yet.
     pub fn obstacle(&self) -> Wait {
-        if !self.quorate {
+        if self.lacks_quorum() {
             return Wait::Quorum;
         }
         match &self.phase {
             Phase::Changing => self.change.obstacle(&self.ledger),
-            Phase::Deferred(_) => Wait::State,
+            Phase::Deferred(_) | Phase::Refused(_) => Wait::State,
             Phase::Active(active) => active.obstacle(&self.ledger).unwrap_or(Wait::Daemon),
         }
     }
@@ -634,9 +716,8 @@ impl<T> Protocol<T> {
 
     pub fn remarks(&self) -> Vec<Remark> {
         let mut remarks = Vec::from_iter(self.phase.active().and_then(|active| active.view().remark()));
-        if self.was_outdated {
-            remarks.push(Remark::Outdated);
-        }
+        remarks.extend(self.comparer.remark());
+        remarks.extend_from_slice(&self.remarks);
         remarks
     }
 

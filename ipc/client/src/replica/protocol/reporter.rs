@@ -15,6 +15,7 @@ pub struct Reporter {
     incarnation: u64,
     started: u64,
     waits_for_all: bool,
+    program: u32,
     last_epoch: Epoch,
     last_history: u64,
     witnessed: Option<Rank>,
@@ -22,9 +23,18 @@ pub struct Reporter {
 }
 
 impl Reporter {
-    pub fn new(incarnation: u64, started: u64, waits_for_all: bool) -> Reporter {
+    pub fn new(incarnation: u64, started: u64, waits_for_all: bool, program: u32) -> Reporter {
         let last_epoch = Epoch::default();
-        Reporter { incarnation, started, waits_for_all, last_epoch, last_history: 0, witnessed: None, waived: None }
+        Reporter {
+            incarnation,
+            started,
+            waits_for_all,
+            program,
+            last_epoch,
+            last_history: 0,
+            witnessed: None,
+            waived: None,
+        }
     }
 
     /// Continues from the promise that a directory has kept.
@@ -35,6 +45,10 @@ impl Reporter {
 
     pub fn incarnation(&self) -> u64 {
         self.incarnation
+    }
+
+    pub fn program(&self) -> u32 {
+        self.program
     }
 
     /// Makes the replica's id depart at the next view.
@@ -92,7 +106,7 @@ impl Reporter {
             log_sets: ledger.sets().clone(),
             has_directory: ledger.has_directory(),
             waived: self.waived.clone(),
-            account: Some(ledger.account()),
+            account: Some(ledger.account(self.program)),
         }
     }
 }

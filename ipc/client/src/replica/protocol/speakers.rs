@@ -76,6 +76,11 @@ impl Speakers {
         self.by_node.values().map(|(member, _)| *member)
     }
 
+    /// The speakers that vouch with their own logs.
+    pub fn with_logs(&self) -> impl Iterator<Item = Member> + '_ {
+        self.by_node.values().filter(|(_, grounds)| *grounds == Grounds::Log).map(|(member, _)| *member)
+    }
+
     pub fn contains(&self, member: Member) -> bool {
         self.by_node.get(&member.node).is_some_and(|(speaker, _)| *speaker == member)
     }

@@ -6,18 +6,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::branches;
 use super::cluster::Cluster;
 use super::durable::Durable;
 use super::guarantee::{self, Attendance, Terms};
 use super::lineage::{self, Admission, Rules};
 use super::speakers::Speakers;
+use super::{branches, voters};
 use crate::replica::model::charter::Charter;
 use crate::replica::model::log::{Content, Entry, Roster};
-use crate::replica::model::nodes::NodeSets;
+use crate::replica::model::nodes::{NodeSet, NodeSets};
 use crate::replica::model::report::{self, Rank, Report, Reports};
 use crate::replica::model::wire::Audience;
-use crate::replica::public::{Epoch, Loss, Position, Remark, ReplicaId, Version, Wait};
+use crate::replica::public::{Epoch, Loss, Position, Remark, ReplicaId, Role, Version, Wait};
 use crate::Member;
 
 /// A new history's id is a time in nanoseconds, plus a pseudo-random part of up to this size that makes it unique.
@@ -65,6 +65,8 @@ pub struct View {
     terms: Terms,
     keeping: Keeping,
     protection: Protection,
+    /// The members of release 0.7.0 that cannot take part.
+    left_out: Vec<Member>,
 }
 
 #[derive(Debug)]
@@ -86,9 +88,14 @@ impl View {
         let lineage = best.lineage().or(reports.values().find_map(Report::lineage));
         let speakers = Speakers::choose(reports, best, lineage.unwrap_or(0));
         let is_chartered = *rules == Rules::Chartered;
-        let attendance = if is_chartered { speakers.attendance() } else { Attendance::of(reports, best, cluster) };
-        let terms = guarantee::decide(reports, best, &attendance, cluster)?;
-        let starts_empty = !terms.is_guaranteed && !best.version.has_real_updates();
+        let terms = if is_chartered {
+            voters::decide(reports, donor, &speakers, cluster)?
+        } else {
+            let configured = guarantee::configured_set(reports, best, cluster);
+            guarantee::decide(reports, best, &Attendance::of(reports, best, cluster), configured, cluster)?
+        };
+        let has_mandate = best.charter().is_some_and(|charter| charter.purpose().is_some());
+        let starts_empty = !terms.is_guaranteed && !best.version.has_real_updates() && !has_mandate;
         if starts_empty && *rules != Rules::Previous {
             check_copies(reports)?;
         }
@@ -102,7 +109,11 @@ impl View {
         }
         // The branches of a fork have used the same stamps.
         let continues = terms.is_guaranteed && overruled.iter().all(|member| !all[member].has_data());
-        let roster = Arc::new(roster(reports, best, cluster, &terms, continues, keeping));
+        let mut roster = roster(reports, best, cluster, &terms, continues, keeping);
+        if reports.len() == cluster.members.len() && (terms.is_complete || starts_empty) {
+            let counts = |member: Member| !is_chartered || speakers.contains(member);
+            roster.program = roster.program.max(lowest_program(reports, &terms, counts));
+        }
         let mut view = View {
             members: cluster.members.clone(),
             participants: reports.iter().map(|(member, report)| (*member, report.id(*member))).collect(),
@@ -111,7 +122,8 @@ impl View {
             base_version: best.version.clone(),
             base_charter: best.charter().cloned(),
             committed: best.account.as_ref().map_or(0, |account| account.applied.position.index),
-            roster,
+            roster: Arc::new(roster),
+            left_out: admission.left_out.clone(),
             terms,
             keeping,
             protection: Protection::Pending(unprepared_nodes(reports, cluster)),
@@ -126,10 +138,43 @@ impl View {
     /// Its lineage, if its base has this one. A view that starts empty, or without a majority of the base's nodes, cannot
     /// know what the others have done, and so begins a lineage.
     fn lineage_after(&self, base: Option<u64>) -> u64 {
-        let is_heir = self.terms.is_guaranteed || self.terms.is_inherited && self.base_version.origin().is_some();
+        let is_heir = self.terms.is_guaranteed || self.terms.is_inherited && !self.starts_family();
         match base {
             Some(lineage) if is_heir => lineage,
             _ => self.history(),
+        }
+    }
+
+    /// Whether it takes over nothing from any earlier view.
+    pub fn starts_family(&self) -> bool {
+        !self.terms.is_guaranteed && self.base_version.origin().is_none() && !self.has_mandate()
+    }
+
+    /// Whether it is the first since an operator has restored or recovered the group.
+    fn has_mandate(&self) -> bool {
+        self.base_charter.as_ref().is_some_and(|charter| charter.purpose().is_some())
+    }
+
+    pub fn program(&self) -> u32 {
+        self.roster.program
+    }
+
+    /// The nodes that count once its first entry is committed.
+    pub fn voters(&self) -> &NodeSet {
+        self.terms.sets.last().expect("a view has the configured set")
+    }
+
+    pub fn learners(&self) -> &BTreeSet<u32> {
+        &self.terms.learners
+    }
+
+    pub fn role(&self, member: Member) -> Role {
+        if self.counts(member) && self.voters().named().contains(&member.node) {
+            Role::Voter
+        } else if self.counts(member) && self.learners().contains(&member.node) {
+            Role::Learner
+        } else {
+            Role::Follower
         }
     }
 
@@ -140,10 +185,10 @@ impl View {
     }
 
     pub fn audience(&self) -> Audience {
-        match self.protection {
-            Protection::Pending(_) => Audience::All,
-            Protection::Chartered(_) => Audience::Chartered,
+        if self.durable().is_some() || self.program() > 0 || !self.left_out.is_empty() {
+            return Audience::Later;
         }
+        Audience::All
     }
 
     /// Whether the promises and acknowledgements of this member count for its node.
@@ -154,9 +199,10 @@ impl View {
     /// What the status of a participant says about this view.
     pub fn remark(&self) -> Option<Remark> {
         match &self.protection {
+            _ if !self.left_out.is_empty() => Some(Remark::LeftOut(self.left_out.clone())),
             Protection::Pending(_) if self.keeping == Keeping::Memory => None,
             Protection::Pending(nodes) => Some(Remark::Unprotected { nodes: nodes.clone() }),
-            Protection::Chartered(durable) => durable.remark(),
+            Protection::Chartered(_) => None,
         }
     }
 
@@ -238,6 +284,9 @@ impl View {
     pub fn shared_loss(&self) -> Option<Loss> {
         if self.terms.is_guaranteed {
             return None;
+        }
+        if self.has_mandate() {
+            return Some(Loss::Recovered { from: self.base_version.clone() });
         }
         if self.base_version.has_real_updates() {
             return Some(Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent });
@@ -325,7 +374,17 @@ fn roster(
     // after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
     let must_prevail = terms.is_guaranteed && keeping == Keeping::Directories && best.version.has_updates();
     let members = reports.iter().map(|(member, report)| report.id(*member)).collect();
-    Roster { history, epoch, members, counts_as_update: must_prevail && history != base_history }
+    // The version does not fall even if the view continues an earlier log than a member has.
+    let program = reports.values().map(|report| report.version.program).fold(0, u32::max);
+    Roster { history, epoch, members, counts_as_update: must_prevail && history != base_history, program }
+}
+
+/// The lowest version that the programs of the voters have declared. Release 0.7.0 knows no versions.
+fn lowest_program(reports: &Reports, terms: &Terms, counts: impl Fn(Member) -> bool) -> u32 {
+    let is_voter =
+        |member: Member| counts(member) && terms.sets.last().is_some_and(|set| set.named().contains(&member.node));
+    let voters = reports.iter().filter(|(member, report)| is_voter(**member) || report.account.is_none());
+    voters.map(|(_, report)| report.account.as_ref().map_or(0, |account| account.program)).min().unwrap_or(0)
 }
 
 /// Chooses the history id of a view. A guaranteed view `continues` the history of its base, unless a member has been in

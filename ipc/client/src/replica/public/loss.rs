@@ -23,12 +23,19 @@ pub enum Loss {
         /// How many nodes have no replica, including removed ones. One of them may have a newer copy.
         absent: u64,
     },
-    /// This replica has applied updates that the group lacks, and is about to discard them.
+    /// This replica has applied updates that the group lacks, and is about to discard them. If an operator has
+    /// restored or recovered the group, a replica with a directory stops instead, whatever the answer.
     Discards {
         /// The state of this replica.
         own: Version,
         /// The state that replaces it.
         adopted: Version,
+    },
+    /// An operator has restored the group from a backup, or has recovered it from one survivor. The operator has accepted
+    /// the loss, so the handler's answer has no effect.
+    Recovered {
+        /// The copy from which the group continues.
+        from: Version,
     },
 }
 
@@ -48,6 +55,12 @@ impl fmt::Display for Loss {
                 f,
                 "the other replicas have continued without updates that this one has applied up to position {}",
                 own.stamp().position
+            ),
+            Loss::Recovered { from } => write!(
+                f,
+                "an operator has restored or recovered the group, which continues from position {} without any later \
+                 updates",
+                from.stamp().position
             ),
         }
     }

@@ -9,7 +9,7 @@ use super::reader::SnapshotReader;
 /// thread.
 ///
 /// Implement [`StateMachine`] instead if the value has parts that are not replicated, or depends on which replicas are
-/// in the group.
+/// in the group or on the group's program version.
 pub trait State: Sized + Send + 'static {
     /// The result of an update, for the caller that made it.
     type Output: Send + 'static;
@@ -37,6 +37,15 @@ pub trait State: Sized + Send + 'static {
     /// As [`State::restore`], from a file in the replica's directory. Implement it for a large state.
     fn read_snapshot(snapshot: &mut SnapshotReader) -> io::Result<Self> {
         Self::restore(snapshot.read_rest()?)
+    }
+
+    /// A hash of the whole state, which must be equal for equal states, also across the versions of the program that
+    /// share a group. The default has none.
+    ///
+    /// The replicas compare their digests at the same position every five minutes, and on `evensong replica check`. One
+    /// that differs from a majority stops with [`Error::Diverged`](crate::Error::Diverged).
+    fn digest(&self) -> Option<u64> {
+        None
     }
 }
 
@@ -76,6 +85,11 @@ pub trait StateMachine: Send + 'static {
     fn load_from(&mut self, snapshot: &mut SnapshotReader) -> io::Result<()> {
         self.load(snapshot.read_rest()?)
     }
+
+    /// As [`State::digest`], of the replicated parts.
+    fn state_digest(&self) -> Option<u64> {
+        None
+    }
 }
 
 impl<S: State> StateMachine for S {
@@ -102,6 +116,10 @@ impl<S: State> StateMachine for S {
         *self = S::read_snapshot(snapshot)?;
         Ok(())
     }
+
+    fn state_digest(&self) -> Option<u64> {
+        self.digest()
+    }
 }
 
 /// An update, with its sender and its position in the total order.
@@ -114,11 +132,20 @@ pub struct Update<'a> {
     pub sender: ReplicaId,
     /// Its position in the order.
     pub stamp: Stamp,
+    /// The group's [program version](crate::ReplicaOptions::program_version) at that position. It is the same on all
+    /// replicas and in every replay, so the effect of the update may depend on it.
+    pub program_version: u32,
 }
 
 impl<'a> Update<'a> {
     /// An update for a test of a [`StateMachine`].
     pub fn new(data: &'a [u8], sender: ReplicaId, stamp: Stamp) -> Update<'a> {
-        Update { data, sender, stamp }
+        Update { data, sender, stamp, program_version: 0 }
+    }
+
+    /// The same update at this program version.
+    #[must_use]
+    pub fn with_program_version(self, program_version: u32) -> Update<'a> {
+        Update { program_version, ..self }
     }
 }

@@ -1,6 +1,7 @@
 //! The traits and values that an application names. `Replica` and `Pending` are in `runtime`, because they need
 //! threads.
 
+mod figures;
 mod hooks;
 mod ids;
 mod loss;
@@ -10,6 +11,7 @@ mod reader;
 mod status;
 mod version;
 
+pub use self::figures::{Comparison, Figures, Role};
 pub use self::hooks::{Notice, Observer, Spawn};
 pub use self::ids::{ReplicaId, Stamp};
 pub use self::loss::{Loss, LossHandler, OnLoss};

@@ -1,5 +1,6 @@
 //! How a replica starts, and what it does when updates are lost.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,6 +21,9 @@ pub struct ReplicaOptions {
     pub(crate) initial_state_counts: bool,
     pub(crate) waits_for_all: Option<bool>,
     pub(crate) timeout: Duration,
+    pub(crate) program_version: u32,
+    /// Empty for all nodes.
+    pub(crate) nodes: BTreeSet<u32>,
     /// Set only for the replica of an `Election`.
     pub(crate) lease: Option<Duration>,
     /// Whether errors report what the replica waits for. False for the deprecated `Replica::join`.
@@ -43,6 +47,8 @@ impl ReplicaOptions {
             initial_state_counts: false,
             waits_for_all: None,
             timeout: DEFAULT_TIMEOUT,
+            program_version: 0,
+            nodes: BTreeSet::new(),
             lease: None,
             has_details: true,
             observer: None,
@@ -53,7 +59,8 @@ impl ReplicaOptions {
     /// Keeps the state in this directory, so that it survives restarts and power failures. The directory is created if
     /// it is missing. [`Replica`](crate::Replica#with-a-directory) has the guarantee.
     ///
-    /// If the directory has a state, that replaces the initial one, also one that is [resumed](ReplicaOptions::resume).
+    /// If the directory has a state, that replaces the initial one, also one that is [resumed](ReplicaOptions::resume),
+    /// which [`Status::remarks`](crate::Status::remarks) then says.
     /// The replica loads its last snapshot, and applies the later updates again. So `apply` must not change anything
     /// that outlives the process.
     pub fn directory(self, path: impl Into<PathBuf>) -> ReplicaOptions {
@@ -87,6 +94,22 @@ impl ReplicaOptions {
     /// [`Replica::stop_waiting`](crate::Replica::stop_waiting).
     pub fn wait_for_all(self, wait: bool) -> ReplicaOptions {
         ReplicaOptions { waits_for_all: Some(wait), ..self }
+    }
+
+    /// Declares the version of the program. Raise it whenever an update gets a new or different effect. The default is 0.
+    ///
+    /// The group's version rises to the lowest declared one once every voting node has a replica, and never falls. Each
+    /// [`Update`](crate::Update) has the group's version at its position, and the state must treat it as that version of
+    /// the program did. A replica with a lower version than its group or its directory stops with
+    /// [`Error::TooOld`](crate::Error::TooOld).
+    pub fn program_version(self, version: u32) -> ReplicaOptions {
+        ReplicaOptions { program_version: version, ..self }
+    }
+
+    /// Runs the group on the nodes with these ids only, so that majorities count only them. Give every replica the same
+    /// list, and change it by one node at a time with a rolling restart. The default, or an empty list, is all nodes.
+    pub fn nodes(self, nodes: impl IntoIterator<Item = u32>) -> ReplicaOptions {
+        ReplicaOptions { nodes: nodes.into_iter().collect(), ..self }
     }
 
     /// How long an update or read waits for its result. The default is 60 s.

@@ -71,6 +71,11 @@ pub enum Remark {
     Outdated,
     /// The state has panicked at the entry with this stamp.
     PanickedAt(Stamp),
+    /// The directory had a state, so the [saved one](crate::ReplicaOptions::resume) was not used.
+    IgnoredVersion,
+    /// The [digests](crate::State::digest) of the replicas have differed at this position, and no majority has had the
+    /// same one. No replica has stopped.
+    Diverged(Stamp),
 }
 
 impl fmt::Display for Remark {
@@ -93,6 +98,15 @@ impl fmt::Display for Remark {
             Remark::Outdated => f.write_str(
                 "its directory was behind what this node had acknowledged, as an earlier copy is, and counts only from \
                  its catch-up on",
+            ),
+            Remark::IgnoredVersion => f.write_str(
+                "its directory has a state, so the saved state was ignored: to go back to a backup, use `evensong replica \
+                 restore`",
+            ),
+            Remark::Diverged(stamp) => write!(
+                f,
+                "the states of the replicas differ at position {stamp}, and no majority agrees: back up each directory, \
+                 and use `evensong replica recover` on the one that is right"
             ),
             Remark::PanickedAt(stamp) => write!(f, "its state has panicked at position {stamp}: correct the program, and start it again. Keep any directory \
                  as it is, because it has all updates"),

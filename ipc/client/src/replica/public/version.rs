@@ -21,7 +21,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use super::ids::Stamp;
-use crate::replica::fields::take_u64;
+use crate::replica::fields::{join_halves, take_halves, take_u64};
 use crate::Error;
 
 /// How many branch points a version records. If a copy's last update is from a history older than all of them,
@@ -100,6 +100,7 @@ pub struct Version {
     tip: Tip,
     /// Its branch points in earlier histories that had updates, oldest first.
     ancestors: Arc<[Tip]>,
+    pub(crate) program: u32,
 }
 
 impl Version {
@@ -109,11 +110,16 @@ impl Version {
         Stamp { history: self.tip.history, position: self.position.index }
     }
 
+    /// The group's [program version](crate::ReplicaOptions::program_version) at that position.
+    pub fn program_version(&self) -> u32 {
+        self.program
+    }
+
     /// A version of which only the position is known. Its last entry, if it has any, might be an update, so that entry
     /// counts as one.
     pub(crate) fn at(position: Position) -> Version {
         let written = if position.index > 0 { position } else { Position::default() };
-        Version { position, tip: Tip { written, ..Tip::default() }, ancestors: Arc::default() }
+        Version { position, tip: Tip { written, ..Tip::default() }, ancestors: Arc::default(), program: 0 }
     }
 
     /// The version of an initial state that counts. It has one update, so the replicas prefer it to other
@@ -229,23 +235,25 @@ impl Version {
         !applied.has_updates() || tips.any(|tip| tip.written == last.written || extends(tip))
     }
 
-    /// The position, the number of ancestors, and five fields for the tip and for each ancestor.
+    /// The position, the number of ancestors with the program version in its upper half, and five fields for the tip and
+    /// for each ancestor.
     pub(crate) fn fields(&self) -> impl Iterator<Item = u64> + '_ {
         let tips = [&self.tip].into_iter().chain(self.ancestors.iter());
         let tips = tips.flat_map(|it| [it.history, it.epoch.ring, it.epoch.count, it.written.index, it.written.digest]);
-        [self.position.index, self.position.digest, self.ancestors.len() as u64].into_iter().chain(tips)
+        let count = join_halves(self.program, self.ancestors.len() as u32);
+        [self.position.index, self.position.digest, count].into_iter().chain(tips)
     }
 
     /// Decodes the output of `fields`.
     pub(crate) fn take(bytes: &mut &[u8]) -> Option<Version> {
         let position = Position::take(bytes)?;
-        let count = take_u64(bytes)?;
-        if count > ANCESTORS_MAX as u64 {
+        let (program, count) = take_halves(bytes)?;
+        if count as usize > ANCESTORS_MAX {
             return None;
         }
         let tip = Tip::take(bytes)?;
         let ancestors = (0..count).map(|_| Tip::take(bytes)).collect::<Option<_>>()?;
-        Some(Version { position, tip, ancestors })
+        Some(Version { position, tip, ancestors, program })
     }
 
     /// Protects the text form, because a damaged version could outrank the newest copy.

@@ -65,6 +65,9 @@ impl StateMachine for History {
     fn execute(&mut self, update: Update<'_>) -> (usize, Stamp) {
         trace::record("execute", &fields(update.sender, update.stamp), update.data);
         self.mix(&fields(update.sender, update.stamp), update.data);
+        if update.program_version > 0 {
+            self.mix(&[update.program_version.into()], &[]);
+        }
         Callback::Execute.may_panic();
         self.bytes.extend_from_slice(update.data);
         (self.bytes.len(), update.stamp)
@@ -76,6 +79,10 @@ impl StateMachine for History {
             self.mix(&fields(*member, stamp), &[]);
         }
         Callback::SetMembers.may_panic();
+    }
+
+    fn state_digest(&self) -> Option<u64> {
+        Some(self.digest)
     }
 
     fn save(&self) -> io::Result<Vec<u8>> {

@@ -123,7 +123,7 @@ fn after_any_restart_or_panic_an_update_survives_or_the_application_is_told() {
             counts[match loss {
                 Loss::StartsEmpty { .. } => 0,
                 Loss::Restarts { .. } => 1,
-                Loss::Discards { .. } => 2,
+                Loss::Discards { .. } | Loss::Recovered { .. } => 2,
             }] += 1;
         }
     }

@@ -32,7 +32,7 @@ impl Release {
             sender.shorten_report(message);
             return true;
         }
-        if message.first() == Some(&(Audience::Chartered as u8)) {
+        if message.first() == Some(&(Audience::Later as u8)) {
             return false;
         }
         Release::V0_7.shorten_report(message);
