@@ -74,16 +74,16 @@ pub fn encode_mark(home: &Home, serial: u64) -> Vec<u8> {
     label::encode_numbers(MARK_TAG, home.salt, [serial])
 }
 
-/// The serial number in the mark at the start of `bytes`. A mark can be torn, so a missing or invalid one means 0.
-pub fn decode_mark(home: &Home, bytes: &[u8]) -> u64 {
-    let numbers = bytes.get(..MARK_SIZE).and_then(|mark| label::decode_numbers(MARK_TAG, home.salt, mark));
-    numbers.map_or(0, |[serial]| serial)
+/// The serial number in the mark at the start of `bytes`, unless that is torn or missing.
+pub fn decode_mark(home: &Home, bytes: &[u8]) -> Option<u64> {
+    let [serial] = label::decode_numbers(MARK_TAG, home.salt, bytes.get(..MARK_SIZE)?)?;
+    Some(serial)
 }
 
-/// The serial number in the file `synced`. `names` are those in the directory.
-pub fn read_mark_file(home: &Home, names: &[String]) -> io::Result<u64> {
+/// The same for the file `synced`. `names` are those in the directory.
+pub fn read_mark_file(home: &Home, names: &[String]) -> io::Result<Option<u64>> {
     if !names.iter().any(|name| name == MARK_FILE) {
-        return Ok(0);
+        return Ok(None);
     }
     Ok(decode_mark(home, &home.files.open(MARK_FILE)?.read_all()?))
 }

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use super::batch::{self, StoredBatch};
 use super::files::damage;
-use super::segments::{self, Segment, MARK_FILE, MARK_SIZE};
+use super::segments::{self, Segment, MARK_SIZE};
 use super::{snapshot, Home};
 use crate::replica::model::register::Register;
 use crate::replica::model::stored::Snapshot;
@@ -36,7 +36,8 @@ pub struct VerifiedLog {
 impl VerifiedLog {
     /// `names` are those in the directory.
     pub fn read(home: &Home, names: &[String]) -> io::Result<VerifiedLog> {
-        let mut synced = segments::read_mark_file(home, names)?;
+        let mark_file = segments::read_mark_file(home, names)?;
+        let mut synced = mark_file.unwrap_or(0);
         let mut log = VerifiedLog {
             segments: Vec::new(),
             next_serial: 1,
@@ -60,7 +61,7 @@ impl VerifiedLog {
             };
             check_origin(home, segment, &bytes)?;
             let end = log.add_segment(*segment, &segment.batches(home, &bytes));
-            synced = synced.max(segments::decode_mark(home, &bytes));
+            synced = synced.max(segments::decode_mark(home, &bytes).unwrap_or(0));
             // A batch is synced before the next one is written.
             if is_last && batch::has_header_after(&bytes[end..], home.salt, log.next_serial) {
                 return Err(damage(format!("batch {} in {} is invalid", log.next_serial, segment.name())));
@@ -73,8 +74,7 @@ impl VerifiedLog {
             log.unconfirmed = None;
         }
         let has_snapshot = names.iter().any(|name| snapshot::number_of(name).is_some());
-        let has_mark_file = names.iter().any(|name| name == MARK_FILE);
-        if has_snapshot && log.segments.is_empty() && !has_mark_file {
+        if has_snapshot && log.segments.is_empty() && mark_file.is_none() {
             return Err(damage("the log is missing".to_owned()));
         }
         Ok(log)

@@ -12,33 +12,50 @@ use crate::replica::model::report::{self, Report, Reports};
 use crate::replica::public::Wait;
 use crate::Member;
 
-/// Withdraws the logs of all branches but one.
-pub fn choose(reports: &mut Reports, cluster: &Cluster) -> Result<(), Wait> {
-    let Some((_, latest)) = report::latest(reports) else { return Ok(()) };
-    if reports.values().all(|report| !overrules(latest, report)) {
-        return Ok(());
+/// Withdraws the logs of all branches but one. Returns whether there were several.
+pub fn choose(reports: &mut Reports, cluster: &Cluster) -> Result<bool, Wait> {
+    let Some((latest, best)) = report::latest(reports) else { return Ok(false) };
+    let electorate = voters::electorate(reports, best, cluster);
+    let is_majority = |nodes: &BTreeSet<u32>| electorate.is_majority(electorate.count(nodes));
+    // The record of what a replica has applied can lag, but an entry that a majority has logged is committed.
+    let truncated = nodes_with_directories(reports, |report| truncates(best, report));
+    if !is_majority(&truncated) && reports.values().all(|report| !overrules(best, report)) {
+        return Ok(false);
     }
-    let configured = voters::electorate(reports, latest, cluster);
-    let is_majority = |nodes: &BTreeSet<u32>| configured.is_majority(configured.count(nodes));
-    let present = nodes_with_directories(reports, |_| true);
+    let spares_all = |candidate: &Report| reports.values().all(|report| !truncates(candidate, report));
+    let spares_majority =
+        |candidate: &Report| is_majority(&nodes_with_directories(reports, |report| !truncates(candidate, report)));
+    let (donor, remaining) = match latest_with(reports, spares_all).or_else(|| latest_with(reports, spares_majority)) {
+        Some(chosen) => chosen,
+        None => {
+            // The absent nodes may decide. With too few present, the view waits for them in any case.
+            let present = nodes_with_directories(reports, |_| true);
+            let absent = BTreeSet::from_iter(electorate.named().difference(&present).copied());
+            if is_majority(&present) && electorate.absent(&present) > 0 && !guarantee::is_waived(reports, &absent) {
+                return Err(Wait::AbsentNodes(Vec::from_iter(absent)));
+            }
+            (latest, reports.clone())
+        }
+    };
+    withdraw_others(reports, donor, &remaining);
+    Ok(true)
+}
+
+/// The member with the latest log that is accepted, and the reports without those of later logs.
+fn latest_with(reports: &Reports, is_accepted: impl Fn(&Report) -> bool) -> Option<(Member, Reports)> {
     let mut remaining = reports.clone();
-    while let Some((member, candidate)) = report::latest(&remaining) {
-        if is_majority(&nodes_with_directories(reports, |report| !overrules(candidate, report))) {
-            withdraw_others(reports, member, &remaining);
-            return Ok(());
+    loop {
+        let (member, candidate) = report::latest(&remaining)?;
+        if is_accepted(candidate) {
+            return Some((member, remaining));
         }
         remaining.remove(&member);
     }
-    // The absent nodes may decide. With too few present, the view waits for them in any case.
-    let absent = BTreeSet::from_iter(configured.named().difference(&present).copied());
-    if is_majority(&present) && configured.absent(&present) > 0 && !guarantee::is_waived(reports, &absent) {
-        return Err(Wait::AbsentNodes(Vec::from_iter(absent)));
-    }
-    let all = reports.clone();
-    if let Some((member, _)) = report::latest(&all) {
-        withdraw_others(reports, member, &all);
-    }
-    Ok(())
+}
+
+/// Whether the log of `base` lacks an update in the log of `other`.
+fn truncates(base: &Report, other: &Report) -> bool {
+    other.has_data() && !base.has_updates_of(other, &other.version)
 }
 
 /// Whether the log of `base` lacks an update that the sender of `other` has applied.

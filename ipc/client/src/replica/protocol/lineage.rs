@@ -42,7 +42,9 @@ pub struct Refusal {
 /// The reports of one lineage.
 struct Camp<'a> {
     lineage: u64,
+    /// The nodes with any of its replicas, and those with a directory that counts for it.
     nodes: BTreeSet<u32>,
+    votes: BTreeSet<u32>,
     best: &'a Report,
 }
 
@@ -120,14 +122,14 @@ fn prevailing<'a>(all: &'a Reports, cluster: &Cluster) -> Result<Option<Camp<'a>
     }
     let has_majority = |camp: &Camp<'_>| {
         let configured = voters::electorate(all, camp.best, cluster);
-        configured.is_majority(configured.count(&camp.nodes))
+        configured.is_majority(configured.count(&camp.votes))
     };
     if let Some(place) = camps.iter().position(has_majority) {
         return Ok(Some(camps.swap_remove(place)));
     }
     let listed =
         Vec::from_iter(camps.iter().map(|camp| (camp.best.version.stamp(), Vec::from_iter(camp.nodes.clone()))));
-    camps.retain(|camp| costs_nothing(camp, all));
+    camps.retain(|camp| costs_nothing(camp, all, cluster));
     let latest = camps.into_iter().max_by_key(|camp| camp.best.version.recency());
     latest.map(Some).ok_or(Wait::Lineages(listed))
 }
@@ -138,16 +140,30 @@ fn camps(all: &Reports) -> Vec<Camp<'_>> {
         let mut own = all.clone();
         own.retain(|_, report| report.lineage() == Some(lineage));
         let Some((best, _)) = report::latest(&own) else { continue };
-        let counted = own.iter().filter(|(_, report)| report.has_directory || !report.is_chartered());
-        camps.push(Camp { lineage, nodes: counted.map(|(member, _)| member.node).collect(), best: &all[&best] });
+        let nodes = own.keys().map(|member| member.node).collect();
+        own.retain(|member, report| report.has_directory && !has_moved_on(member.node, report, all));
+        camps.push(Camp { lineage, nodes, votes: own.keys().map(|member| member.node).collect(), best: &all[&best] });
     }
     camps
 }
 
-/// Whether this lineage has all updates in the directories of the others.
-fn costs_nothing(camp: &Camp<'_>, all: &Reports) -> bool {
-    let mut others = all.values().filter(|it| it.has_directory && it.has_data() && it.lineage() != Some(camp.lineage));
-    others.all(|other| camp.best.has_updates_of(other, &other.version) || supersedes(camp.best, other))
+/// Whether a member knows that this node has gone on in another lineage of the same group since the log of `report`.
+fn has_moved_on(node: u32, report: &Report, all: &Reports) -> bool {
+    let family = |report: &Report| report.descent().map(|(family, _)| family);
+    let mut relatives = all.values().filter(|other| family(other) == family(report)).filter_map(Report::register);
+    relatives.any(|known| {
+        Some(known.lineage()) != report.lineage() && known.reached(node).history > report.version.history()
+    })
+}
+
+/// Whether this lineage has all updates of the others. A replica in memory counts only while a node lacks a directory,
+/// because it may be the last that knows of that directory's lineage.
+fn costs_nothing(camp: &Camp<'_>, all: &Reports, cluster: &Cluster) -> bool {
+    let directories = all.iter().filter(|(_, report)| report.has_directory).map(|(member, _)| member.node).collect();
+    let is_complete = voters::electorate(all, camp.best, cluster).absent(&directories) == 0;
+    let others = all.values().filter(|other| other.has_data() && other.lineage() != Some(camp.lineage));
+    let mut counted = others.filter(|other| other.has_directory || !is_complete);
+    counted.all(|other| camp.best.has_updates_of(other, &other.version) || supersedes(camp.best, other))
 }
 
 /// Whether an operator has restored or recovered the group since the log of `earlier`, and `later` comes from that. This
@@ -172,7 +188,8 @@ fn refusal(report: &Report, winner: &Camp<'_>) -> Refusal {
     }
     let error = Error::Foreign(format!(
         "its directory has {own}, but the group has {theirs} on node {nodes}. {cause}. Its files are unchanged. To \
-         follow the group, rename the directory and start the replica again"
+         follow the group, rename the directory and start the replica again. If its history is the right one, do that \
+         with the directories of those nodes instead"
     ));
     Refusal { error, loss }
 }

@@ -80,8 +80,10 @@ impl View {
     /// Forms a view from the reports received so far, or returns what it must wait for.
     pub fn form(all: &Reports, cluster: &Cluster) -> Result<View, Wait> {
         let mut admission = lineage::admit(all, cluster)?;
-        if admission.rules == Rules::Chartered {
-            branches::choose(&mut admission.reports, &admission.cluster)?;
+        let has_only_directories = Keeping::of(&admission.reports) == Keeping::Directories;
+        let mut has_branches = false;
+        if admission.rules == Rules::Chartered || admission.rules == Rules::Plain && has_only_directories {
+            has_branches = branches::choose(&mut admission.reports, &admission.cluster)?;
         }
         let Admission { rules, reports, cluster, .. } = &admission;
         let (donor, best) = report::latest(reports).ok_or(Wait::Daemon)?;
@@ -108,7 +110,7 @@ impl View {
             overruled.extend(reports.keys().filter(|member| is_overruled(&all[member], best)));
         }
         // The branches of a fork have used the same stamps.
-        let continues = terms.is_guaranteed && overruled.iter().all(|member| !all[member].has_data());
+        let continues = terms.is_guaranteed && !has_branches;
         let mut roster = roster(reports, best, cluster, &terms, continues, keeping);
         if reports.len() == cluster.members.len() && (terms.is_complete || starts_empty) {
             let counts = |member: Member| !is_chartered || speakers.contains(member);

@@ -226,9 +226,11 @@ fn a_directory_keeps_three_damaged_copies_and_then_asks_the_operator() {
 
 #[test]
 fn a_snapshot_whose_log_was_deleted_is_kept() {
-    let disk = used_disk();
-    disk.delete_all("log-");
-    disk.delete("synced");
-    assert_eq!(open(&disk).found, Found::Damaged);
-    assert!(disk.sizes().keys().any(|name| name.starts_with("damaged-1/snapshot-")));
+    for harm in [|disk: &Disk| disk.delete("synced"), |disk: &Disk| disk.edit("synced", Vec::clear)] {
+        let disk = used_disk();
+        disk.delete_all("log-");
+        harm(&disk);
+        assert_eq!(open(&disk).found, Found::Damaged);
+        assert!(disk.sizes().keys().any(|name| name.starts_with("damaged-1/snapshot-")));
+    }
 }

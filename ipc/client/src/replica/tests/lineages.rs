@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::directories::start_all;
 use super::finish;
 use super::hosts::Directories;
+use super::older::Release;
 use super::world::World;
 use crate::{Error, Loss, Remark, Wait};
 
@@ -235,4 +236,92 @@ fn a_member_without_a_directory_makes_no_majority() {
     world.end(1);
     world.settle();
     assert_eq!(wait_of(&world, 0), Wait::MoreDirectories { present: 1, nodes: 3 });
+}
+
+#[test]
+fn tools_that_have_started_empty_before_the_directories_do_not_prevail() {
+    let mut world = group();
+    let expected = state(&world, 0);
+    world.allows_loss = true;
+    world.cut_power(&[0, 1, 2]);
+    world.start_tool(0);
+    world.start_tool(1);
+    assert!(world.update(0));
+    for node in 0..3 {
+        world.start(node);
+        world.settle();
+    }
+    assert_eq!((world.histories(), world.refusals.len()), (BTreeSet::from([&expected[..]]), 0));
+}
+
+#[test]
+fn a_foreign_directory_beside_an_empty_one_waits_while_a_tool_knows_the_group() {
+    let mut world = group();
+    world.end(2);
+    world.start_tool(2);
+    world.settle();
+    world.end(0);
+    world.swap_disk(1, None);
+    world.put_foreign_directory(0, 1);
+    world.settle();
+    assert!(matches!(wait_of(&world, 0), Wait::Lineages(_)));
+}
+
+#[test]
+fn a_branch_from_before_the_upgrade_does_not_replace_the_majority() {
+    let mut world = World::vacant(1, 3, Directories::All);
+    world.releases = (0..3).map(|node| (node, Release::V0_7)).collect();
+    world.start_for_the_first_time();
+    assert!(world.update(0));
+    branch_off(&mut world, 0, 1);
+    assert!(world.update(1));
+    let expected = state(&world, 1);
+    world.cut_power(&[0, 1, 2]);
+    world.releases.clear();
+    world.split(&[1; 3]);
+    start_all(&mut world);
+    world.settle();
+    assert_eq!((world.histories(), discarders(&world)), (BTreeSet::from([&expected[..]]), [0].into()));
+}
+
+#[test]
+fn a_branch_without_an_update_yields_to_the_node_that_has_more() {
+    let (mut world, expected) = fork(0, 0);
+    world.settle();
+    world.restart(2);
+    world.settle();
+    world.start(0);
+    finish(&mut world);
+    assert_eq!((world.histories(), discarders(&world)), (BTreeSet::from([&expected[..]]), BTreeSet::new()));
+}
+
+#[test]
+fn an_update_that_a_majority_has_logged_prevails_although_none_has_recorded_that_it_was_applied() {
+    let (mut world, _) = fork(5, 0);
+    world.settle();
+    world.submit(world.on(2), vec![1, 1, 1, 1], 0x0101_0101, None);
+    world.pump();
+    world.cut_power(&[1, 2]);
+    start_all(&mut world);
+    assert!(finish(&mut world).contains(&0x0101_0101));
+}
+
+#[test]
+fn a_majority_of_superseded_directories_does_not_roll_back_the_lineage_that_has_replaced_them() {
+    let mut world = group();
+    let old = [1, 2].map(|node| world.back_up(node));
+    world.end(1);
+    world.end(2);
+    branch_off(&mut world, 0, 1);
+    world.split(&[1; 3]);
+    for node in [1, 2] {
+        world.swap_disk(node, None);
+    }
+    assert!(world.update(0));
+    world.end(1);
+    world.end(2);
+    for (node, disk) in [1, 2].into_iter().zip(old) {
+        world.swap_disk(node, disk);
+    }
+    assert_eq!((finish(&mut world).len(), world.refusals.len()), (12, 0));
 }

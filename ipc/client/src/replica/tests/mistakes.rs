@@ -157,6 +157,9 @@ fn play_any(seed: u64) -> World {
 fn work_without(world: &mut World, node: u32) {
     let parts = Vec::from_iter((0..world.nodes() as u32).map(|other| u64::from(other == node)));
     world.split(&parts);
+    if world.processes.is_empty() {
+        return;
+    }
     let writer = world.any().node;
     world.update(writer);
 }
