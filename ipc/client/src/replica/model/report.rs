@@ -128,12 +128,13 @@ impl Report {
         }
     }
 
-    /// The lineage of its log, or else of its last view. An initial state has none.
+    /// The lineage of its log, or else of its last view. An initial state has none. Without a charter, only an applied
+    /// update names it, because a later view can drop any other.
     pub fn lineage(&self) -> Option<u64> {
         if let Some(charter) = self.charter() {
             return Some(charter.lineage());
         }
-        self.version.origin().or(self.register().map(Register::lineage))
+        self.applied().origin().or(self.register().map(Register::lineage))
     }
 
     /// Whether its log has an update that a group has made or taken over.

@@ -37,7 +37,6 @@ mod compaction;
 mod comparer;
 mod donors;
 mod durable;
-mod figures;
 mod forming;
 mod guarantee;
 mod journal;
@@ -47,13 +46,14 @@ mod lineage;
 mod older;
 mod queue;
 mod reporter;
+mod snapshots;
 mod speakers;
+mod status;
 mod tally;
 mod view;
 mod voters;
 
 use std::collections::BTreeSet;
-use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::{Duration, Instant};
 
@@ -72,12 +72,11 @@ use self::reporter::Reporter;
 #[cfg(test)]
 pub use self::tally::Tally;
 pub use self::view::View;
-use crate::replica::model::charter::Charter;
 use crate::replica::model::current::{Current, Outcome};
 use crate::replica::model::wire::{self, Audience, Frame};
-use crate::replica::model::work::{Batch, Done, Job, Recovered};
+use crate::replica::model::work::{Batch, Done, Recovered};
 use crate::replica::public::{
-    Loss, LossHandler, OnLoss, Position, Remark, ReplicaId, ReplicaOptions, StateMachine, Version, Wait,
+    Loss, LossHandler, OnLoss, Position, Remark, ReplicaOptions, StateMachine, Version, Wait,
 };
 use crate::{Error, Member, Result};
 
@@ -537,58 +536,7 @@ impl<T> Protocol<T> {
     }
 }
 
-/// Snapshot files.
-impl<T> Protocol<T> {
-    /// The next job for the directory. Its result goes to `on_done`.
-    pub fn take_job(&mut self, now: Instant) -> Option<Job> {
-        self.ledger.jobs()?.pop(now)
-    }
-
-    /// Returns true if the state is to write a snapshot to the directory now. Its bytes go to `extend_snapshot`, and
-    /// its result to `end_snapshot`. In between, the protocol can do everything except `advance`.
-    pub fn begin_snapshot(&mut self, now: Instant) -> bool {
-        if let Some(active) = self.phase.active() {
-            self.saving = active.begin_compaction(&mut self.ledger, now);
-        }
-        self.saving.is_some()
-    }
-
-    /// Returns false if the snapshot is no longer needed.
-    pub fn extend_snapshot(&mut self, bytes: Vec<u8>) -> bool {
-        let Some(file) = self.saving else { return false };
-        self.ledger.extend_compaction(file, bytes)
-    }
-
-    pub fn end_snapshot(&mut self, result: io::Result<()>, now: Instant) -> Result<()> {
-        if let Some(file) = self.saving.take() {
-            self.ledger.end_compaction(file, result, now);
-        }
-        match std::mem::replace(&mut self.phase, Phase::Changing) {
-            Phase::Deferred(view) => return self.enter(view, now),
-            Phase::Refused(refusal) => return self.obey(refusal),
-            phase => self.phase = phase,
-        }
-        Ok(())
-    }
-
-    /// The bytes that wait to be written to snapshot files.
-    pub fn snapshot_backlog(&self) -> usize {
-        self.ledger.snapshot_backlog()
-    }
-
-    /// The failure of a step in its directory that it repeats.
-    pub fn housekeeping_failure(&self) -> Option<Error> {
-        if let Some(reason) = self.ledger.housekeeping_failure() {
-            return Some(Error::Storage(reason));
-        }
-        if self.was_overrun {
-            return Some(Error::Transfer(OVERRUN.to_owned()));
-        }
-        None
-    }
-}
-
-/// Timeouts, failed calls and the status.
+/// Timeouts and failed calls.
 impl<T> Protocol<T> {
     /// Fails the calls whose time is up, and acts on the leases that have ended.
     pub fn expire(&mut self, now: Instant) {
@@ -658,71 +606,5 @@ impl<T> Protocol<T> {
         let backlog = self.ledger.log_backlog() + self.ledger.snapshot_backlog();
         let is_overrun = self.saving.is_some() && self.ledger.log().bytes() > BUFFERED_MAX;
         backlog < BACKLOG_MAX && !is_overrun && !matches!(self.phase, Phase::Deferred(_) | Phase::Refused(_))
-    }
-
-    /// Succeeds if the replica is current and accepts updates; otherwise the error says why not.
-    pub fn readiness(&self) -> Result<()> {
-        if self.lacks_quorum() {
-            return Err(Error::Unavailable(Wait::Quorum));
-        }
-        if let Some(active) = self.phase.active() {
-            if let Some(reason) = active.reception().and_then(|reception| reception.failure()) {
-                return Err(Error::Transfer(reason.to_owned()));
-            }
-            if active.is_ready() {
-                return Ok(());
-            }
-        }
-        Err(Error::Unavailable(self.obstacle()))
-    }
-
-    /// The charter of its view, or else of its log.
-    fn charter(&self) -> Option<&Charter> {
-        let durable = self.phase.active().and_then(|active| active.view().durable());
-        durable.map(|durable| &**durable.charter()).or(self.ledger.charter())
-    }
-
-    /// The survivors that an operator has recovered are too few for quorum.
-    fn lacks_quorum(&self) -> bool {
-        !self.quorate && !self.charter().is_some_and(Charter::needs_no_quorum)
-    }
-
-    /// The reason why pending calls have no result yet.
-    pub fn obstacle(&self) -> Wait {
-        if self.lacks_quorum() {
-            return Wait::Quorum;
-        }
-        match &self.phase {
-            Phase::Changing => self.change.obstacle(&self.ledger),
-            Phase::Deferred(_) | Phase::Refused(_) => Wait::State,
-            Phase::Active(active) => active.obstacle(&self.ledger).unwrap_or(Wait::Daemon),
-        }
-    }
-
-    pub fn id(&self) -> ReplicaId {
-        ReplicaId { node: self.me.node, pid: self.me.pid, incarnation: self.reporter.incarnation() }
-    }
-
-    /// The version of the applied state.
-    pub fn version(&self) -> &Version {
-        self.ledger.log().start()
-    }
-
-    /// The participants of its view.
-    pub fn members(&self) -> impl Iterator<Item = ReplicaId> + Clone + '_ {
-        let active = self.phase.active();
-        active.into_iter().flat_map(|active| active.view().participants().values().copied())
-    }
-
-    pub fn remarks(&self) -> Vec<Remark> {
-        let mut remarks = Vec::from_iter(self.phase.active().and_then(|active| active.view().remark()));
-        remarks.extend(self.comparer.remark());
-        remarks.extend_from_slice(&self.remarks);
-        remarks
-    }
-
-    /// Whether each participant that counts in its view has a directory.
-    pub fn is_durable(&self) -> bool {
-        self.phase.active().is_some_and(|active| active.view().is_durable())
     }
 }

@@ -10,7 +10,7 @@ use super::world::World;
 use crate::replica::disk::{self, Owner};
 use crate::replica::model::current::Current;
 use crate::replica::public::{Position, Version};
-use crate::{Member, Wait};
+use crate::{Error, Member, Wait};
 
 impl World {
     /// A copy of a node's directory, as a backup of the running node has it.
@@ -65,6 +65,29 @@ impl World {
         }
     }
 
+    /// Ends a replica whose program is too old, or whose state has diverged. An attentive operator upgrades the former.
+    pub fn on_stop(&mut self, member: Member, error: Error) {
+        let node = member.node;
+        if let Some(mut process) = self.processes.remove(&member) {
+            if let Some(disk) = process.disk.take() {
+                disk.close(&mut process.protocol, self.now);
+            }
+            self.announce(self.part(member));
+        }
+        self.stops.push((node, error.clone()));
+        match error {
+            Error::TooOld { group, own } => {
+                assert!(own < group);
+                if self.hosts.is_attended {
+                    self.programs.insert(node, group);
+                    self.restart(node);
+                }
+            }
+            Error::Diverged(_) => assert!(self.hosts.damaged.contains(&node), "{member} has diverged by itself"),
+            error => panic!("{member} cannot load its verified files: {error}"),
+        }
+    }
+
     /// Ends the waits that only an operator can end.
     pub fn follow_advice(&mut self) {
         if !self.hosts.is_attended {
@@ -101,6 +124,7 @@ impl World {
 fn updates_in(disk: &Disk, node: u32) -> Vec<u8> {
     let opened = disk::open(Arc::new(disk.clone()), Owner { group: "test", node }, 7, LIMITS).expect("a directory");
     let mut current = Current::new(History::default(), Version::at(Position::default()));
+    current.program = u32::MAX;
     let recovered = opened.contents.replay(&mut current).expect("verified files");
     if let Some((_, mut log)) = recovered.state {
         while let Some(entry) = log.pop_until(u64::MAX) {

@@ -127,13 +127,22 @@ impl DiskWork {
         protocol: &mut Protocol<Call>,
         current: &mut Current<History>,
         now: Instant,
-    ) -> Self {
+    ) -> Result<Self> {
         let runner = JobRunner::new(opened.contents.home().clone());
         let transfers_fail = TRANSFERS_FAIL.replace(false);
-        protocol.recover(opened.contents.replay(current).expect("verified files"), now);
+        let replayed = opened.contents.replay(current);
         TRANSFERS_FAIL.set(transfers_fail);
+        protocol.recover(replayed?, now);
         let (batches, jobs, results) = Default::default();
-        DiskWork { writer: opened.writer, runner, batches, jobs, results, snapshot: None }
+        Ok(DiskWork { writer: opened.writer, runner, batches, jobs, results, snapshot: None })
+    }
+
+    /// Writes the last batch of a replica that stops.
+    pub fn close(mut self, protocol: &mut Protocol<Call>, now: Instant) {
+        self.batches.extend(protocol.take_batch(Urgency::Closing, now));
+        while !self.batches.is_empty() {
+            self.append();
+        }
     }
 
     pub fn is_idle(&self) -> bool {

@@ -15,6 +15,7 @@ mod lineages;
 mod losses;
 mod mistakes;
 mod older;
+mod operations;
 mod operator;
 mod starts;
 mod trace;

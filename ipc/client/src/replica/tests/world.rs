@@ -119,6 +119,12 @@ pub struct World {
     pub initial_states: BTreeMap<u32, History>,
     /// The release of the next process on each node, unless that is the current one.
     pub releases: BTreeMap<u32, Release>,
+    /// The program version of the next process on each node, unless that is 0.
+    pub programs: BTreeMap<u32, u32>,
+    /// The nodes on which the next processes run the group; empty for all.
+    pub chosen: BTreeSet<u32>,
+    /// The processes that have stopped because their programs were too old or had diverged.
+    pub stops: Vec<(u32, Error)>,
     /// The lease of the processes that start from now on.
     pub lease: Option<Duration>,
     /// The `wait_for_all` option of the next process that resumes a saved state.
@@ -185,6 +191,9 @@ impl World {
             hosts: Hosts::new(directories),
             initial_states: BTreeMap::new(),
             releases: BTreeMap::new(),
+            programs: BTreeMap::new(),
+            chosen: BTreeSet::new(),
+            stops: Vec::new(),
             lease: None,
             waits_for_all: false,
             parts: vec![4; nodes],
@@ -274,7 +283,7 @@ impl World {
     pub fn start_tool(&mut self, node: u32) -> Option<Member> {
         let listed = self.nodelists.active(node).cloned()?;
         let member = self.spawn(node, listed, None);
-        self.process(member).is_tool = true;
+        self.processes.get_mut(&member)?.is_tool = true;
         Some(member)
     }
 
@@ -295,13 +304,22 @@ impl World {
             },
         };
         let options = if opened.is_some() { options.directory("simulated") } else { options };
-        let options = ReplicaOptions { lease: self.lease, ..options };
+        let program = self.programs.get(&node).copied().unwrap_or(0);
+        let options =
+            ReplicaOptions { lease: self.lease, ..options.program_version(program).nodes(self.chosen.clone()) };
         // The clocks of the nodes are far apart.
         let clock = (u64::from(self.counter) + 100 * u64::from(node)) << 32;
         let mut protocol = Protocol::new(member, u64::from(self.counter) << 32, clock, options);
         let mut current = protocol.wrap_state(state);
         let has_logged = opened.as_ref().is_some_and(|opened| opened.found == Found::Intact);
-        let disk = opened.map(|opened| DiskWork::recover(opened, &mut protocol, &mut current, self.now));
+        let disk =
+            match opened.map(|opened| DiskWork::recover(opened, &mut protocol, &mut current, self.now)).transpose() {
+                Ok(disk) => disk,
+                Err(error) => {
+                    self.on_stop(member, error);
+                    return member;
+                }
+            };
         let held = current.state.bytes.clone();
         let release = self.release_for(node);
         self.started.insert(member, release);
@@ -552,6 +570,9 @@ impl World {
         };
         if let Err(Error::Storage(reason)) = &result {
             return self.on_storage_failure(member, reason);
+        }
+        if let Err(error @ (Error::TooOld { .. } | Error::Diverged(_))) = result {
+            return self.on_stop(member, error);
         }
         if let Err(Error::Foreign(reason)) = result {
             return self.on_refusal(member, reason);
