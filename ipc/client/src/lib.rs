@@ -5,6 +5,7 @@
 //! |---|---|
 //! | send messages that all members receive in the same order | [`Group`] |
 //! | keep a value identical on several nodes, through joins, partitions and merges | [`Replica`] |
+//! | back up, restore or recover such a value | [`offline`] |
 //! | elect a leader, and replace it if it crashes or hangs | [`Election`] |
 //! | build locks or sessions | [`StateMachine`] |
 //! | list or follow the nodes and the quorum | [`Daemon`] |
@@ -67,6 +68,7 @@ pub use group::Group;
 pub use map::{Change, Map, Value};
 #[doc(hidden)]
 pub use replica::embedding;
+pub use replica::offline;
 pub use replica::{
     Found, Loss, OnLoss, Pending, Remark, Replica, ReplicaId, ReplicaOptions, SnapshotReader, Stamp, State,
     StateMachine, Status, Update, Version, Wait,

@@ -97,7 +97,7 @@ const CONFIG: &[&str] = &[
     "load",
     "generated upgrade links",
 ];
-const REPLICA: &[&str] = &["fields", "public", "model", "transfer", "protocol disk", "runtime"];
+const REPLICA: &[&str] = &["fields", "public", "model", "transfer", "protocol disk", "offline runtime"];
 
 /// The directory of the crate `evensong-client`.
 pub const CLIENT: &str = "ipc/client";

@@ -18,7 +18,7 @@ pub fn has_copies(names: &[String]) -> bool {
 }
 
 /// The copies among the names in a directory.
-fn among(names: &[String]) -> Vec<String> {
+pub fn among(names: &[String]) -> Vec<String> {
     let is_copy = |name: &&String| name.starts_with(DAMAGED) || name.starts_with(OVERRULED);
     let mut copies = Vec::from_iter(names.iter().filter(is_copy).cloned());
     copies.sort();

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use nix::libc::{O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK};
+
 use crate::replica::public::Source;
 
 /// How long a start waits for the lock. A replica that has just been dropped or killed may still be closing its files.
@@ -56,35 +58,107 @@ pub fn is_damage(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::InvalidData
 }
 
-/// A directory of the operating system, which this process has locked.
-pub struct LockedDirectory {
-    path: PathBuf,
-    handle: fs::File,
+/// The user and the group that own a file.
+#[derive(Clone, Copy, Debug)]
+pub struct Ownership {
+    user: u32,
+    group: u32,
 }
 
-impl LockedDirectory {
+impl Ownership {
+    pub fn of(path: &Path) -> io::Result<Ownership> {
+        let metadata = fs::metadata(path).map_err(failure("examine", path))?;
+        Ok(Ownership { user: metadata.uid(), group: metadata.gid() })
+    }
+
+    /// Hands a new file over. Only root can do that, and any other user works on its own behalf.
+    fn apply(self, file: &fs::File, path: &Path) -> io::Result<()> {
+        if !nix::unistd::geteuid().is_root() {
+            return Ok(());
+        }
+        match std::os::unix::fs::fchown(file, Some(self.user), Some(self.group)) {
+            // The owner has no id in this user namespace, so no replica here runs as that user.
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
+            changed => changed.map_err(failure("change the owner of", path)),
+        }
+    }
+}
+
+/// On whose behalf a directory is open.
+#[derive(Clone, Copy, Debug)]
+enum Access {
+    Replica,
+    /// An operator reads it, while a replica may hold the lock.
+    Reader,
+    /// An operator changes it for the user who runs the replica. The operator may be root, so no symbolic link of that
+    /// user is followed.
+    Operator(Ownership),
+}
+
+/// A directory of the operating system. This process has locked it, unless it only reads.
+pub struct SystemDirectory {
+    path: PathBuf,
+    handle: fs::File,
+    access: Access,
+}
+
+impl SystemDirectory {
     /// Creates the directory if it is missing, and locks it. Returns `None` if it stays locked by another replica.
-    pub fn open(path: &Path) -> io::Result<Option<LockedDirectory>> {
+    pub fn for_replica(path: &Path) -> io::Result<Option<SystemDirectory>> {
+        create_directory(&std::path::absolute(path).map_err(failure("find", path))?)?;
+        SystemDirectory::open(path, Access::Replica)?.lock()
+    }
+
+    pub fn for_reading(path: &Path) -> io::Result<SystemDirectory> {
+        SystemDirectory::open(path, Access::Reader)
+    }
+
+    /// Locks an existing directory, whose new files get this ownership.
+    pub fn for_operator(path: &Path, ownership: Ownership) -> io::Result<SystemDirectory> {
+        let locked = SystemDirectory::open(path, Access::Operator(ownership))?.lock()?;
+        let text = "it is in use by a replica: stop that replica first";
+        locked.ok_or_else(|| io::Error::new(io::ErrorKind::ResourceBusy, text))
+    }
+
+    fn open(path: &Path, access: Access) -> io::Result<SystemDirectory> {
         // The program may change its working directory later.
         let path = std::path::absolute(path).map_err(failure("find", path))?;
-        create_directory(&path)?;
-        let handle = fs::File::open(&path).map_err(failure("open", &path))?;
+        let handle = OpenOptions::new().read(true).custom_flags(O_DIRECTORY).open(&path);
+        let handle = handle.map_err(failure("open", &path))?;
+        Ok(SystemDirectory { path, handle, access })
+    }
+
+    fn lock(self) -> io::Result<Option<SystemDirectory>> {
         let start = Instant::now();
         loop {
-            match handle.try_lock() {
-                Ok(()) => return Ok(Some(LockedDirectory { path, handle })),
-                Err(TryLockError::Error(error)) => return Err(failure("lock", &path)(error)),
+            match self.handle.try_lock() {
+                Ok(()) => return Ok(Some(self)),
+                Err(TryLockError::Error(error)) => return Err(failure("lock", &self.path)(error)),
                 Err(TryLockError::WouldBlock) if start.elapsed() >= LOCK_TIMEOUT => return Ok(None),
                 Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_RETRY),
             }
         }
     }
 
-    fn open_with(&self, name: &str, options: &mut OpenOptions) -> io::Result<Arc<dyn File>> {
+    fn open_with(&self, name: &str, options: &mut OpenOptions) -> io::Result<OpenFile> {
+        match self.access {
+            Access::Replica => options.write(true),
+            // Without the flag, a pipe in place of a file would block the call.
+            Access::Reader => options.custom_flags(O_NONBLOCK),
+            Access::Operator(_) => options.write(true).custom_flags(O_NOFOLLOW),
+        };
         let path = self.path.join(name);
-        let file = options.read(true).write(true).mode(0o600).open(&path).map_err(failure("open", &path))?;
-        Ok(Arc::new(OpenFile { path, file }))
+        let file = options.read(true).mode(0o600).open(&path).map_err(failure("open", &path))?;
+        Ok(OpenFile { path, file })
     }
+}
+
+/// Creates a directory with this ownership, whose parent exists. Fails if the name is taken.
+pub fn create_directory_for(path: &Path, ownership: Ownership) -> io::Result<()> {
+    DirBuilder::new().mode(0o700).create(path).map_err(failure("create", path))?;
+    let handle = OpenOptions::new().read(true).custom_flags(O_DIRECTORY | O_NOFOLLOW).open(path);
+    ownership.apply(&handle.map_err(failure("open", path))?, path)?;
+    sync_directory(&path.join(".."))
 }
 
 /// Creates a directory and its missing parents, and syncs each new name.
@@ -99,17 +173,17 @@ fn create_directory(path: &Path) -> io::Result<()> {
     sync_directory(parent)
 }
 
-fn sync_directory(path: &Path) -> io::Result<()> {
+pub fn sync_directory(path: &Path) -> io::Result<()> {
     let directory = fs::File::open(path).map_err(failure("open", path))?;
     directory.sync_all().map_err(failure("sync", path))
 }
 
 /// Adds the operation and the path to an error.
-fn failure<'a>(operation: &'a str, path: &'a Path) -> impl Fn(io::Error) -> io::Error + 'a {
+pub fn failure<'a>(operation: &'a str, path: &'a Path) -> impl Fn(io::Error) -> io::Error + 'a {
     move |error| io::Error::new(error.kind(), format!("cannot {operation} {path:?}: {error}"))
 }
 
-impl Files for LockedDirectory {
+impl Files for SystemDirectory {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.path).map_err(failure("list", &self.path))? {
@@ -120,11 +194,17 @@ impl Files for LockedDirectory {
     }
 
     fn create(&self, name: &str) -> io::Result<Arc<dyn File>> {
-        self.open_with(name, OpenOptions::new().create(true).truncate(true))
+        let created = self.open_with(name, OpenOptions::new().create(true).truncate(true))?;
+        if let Access::Operator(ownership) = self.access {
+            ownership.apply(&created.file, &created.path)?;
+            // A later sync of the data need not make the owner permanent.
+            created.file.sync_all().map_err(failure("sync", &created.path))?;
+        }
+        Ok(Arc::new(created))
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
-        self.open_with(name, &mut OpenOptions::new())
+        Ok(Arc::new(self.open_with(name, &mut OpenOptions::new())?))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
@@ -166,7 +246,7 @@ impl Files for LockedDirectory {
     }
 }
 
-impl Drop for LockedDirectory {
+impl Drop for SystemDirectory {
     fn drop(&mut self) {
         // A forked child shares the descriptor, so closing it may not release the lock. If the call fails, the lock
         // still ends with the last descriptor.

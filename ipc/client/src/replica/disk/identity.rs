@@ -9,7 +9,7 @@ use super::label::{self, Tag};
 use crate::replica::fields::{put_u64s, take_u64};
 
 pub const NAME: &str = "identity";
-const UNFINISHED: &str = "identity.new";
+pub const UNFINISHED: &str = "identity.new";
 const TAG: Tag = *b"evri";
 /// The format that this release writes. Format 1, of release 0.7.0, is a subset of it, so a start migrates a directory by
 /// replacing only this file.
@@ -36,7 +36,7 @@ pub fn write(files: &dyn Files, owner: Owner<'_>, salt: u64) -> io::Result<()> {
 /// What the file says.
 pub struct Identity {
     pub group: String,
-    pub node: u64,
+    pub node: u32,
     pub salt: u64,
     format: u32,
 }
@@ -54,8 +54,21 @@ impl Identity {
         }
         let mut group = label.body;
         let node = take_u64(&mut group).ok_or_else(invalid)?;
+        let node = u32::try_from(node).map_err(|_| invalid())?;
         let group = String::from_utf8_lossy(group).into_owned();
         Ok(Identity { group, node, salt: label.salt, format: label.format })
+    }
+
+    /// Reads it from a directory with these names, which has other files of a replica.
+    pub fn read_among(files: &dyn Files, names: &[String]) -> io::Result<Identity> {
+        if !names.iter().any(|name| name == NAME) {
+            return Err(damage(format!("{NAME} is missing")));
+        }
+        Identity::read(files)
+    }
+
+    pub fn owner(&self) -> Owner<'_> {
+        Owner { group: &self.group, node: self.node }
     }
 
     pub fn needs_migration(&self) -> bool {
@@ -72,7 +85,7 @@ impl Identity {
                 owner.group
             )));
         }
-        if *node != u64::from(owner.node) {
+        if *node != owner.node {
             return Err(io::Error::other(format!(
                 "it belongs to node {node}, and this is node {}. If this host has had that id, as before a change of \
                  its address, keep the directory: set `nodeid: {node}` in this node's section of the nodelist in \

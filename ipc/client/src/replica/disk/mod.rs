@@ -4,19 +4,29 @@
 //! `docs/internals/REPLICATION.md` has the argument why no acknowledged update is lost, and `docs/reference/FORMATS.md`
 //! lists the files. Their formats are permanent.
 
+mod archive;
 mod aside;
+mod backup;
 mod batch;
 mod catalog;
 mod export;
 mod files;
 mod identity;
+mod inspection;
 mod jobs;
 mod label;
 mod opening;
+mod pinned;
+mod progress;
 mod reading;
+mod recovery;
 mod replay;
+mod restore;
 mod segments;
+mod settling;
 mod snapshot;
+mod summary;
+mod survey;
 mod verification;
 mod writer;
 
@@ -24,15 +34,23 @@ use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::Arc;
 
+pub use self::archive::Archive;
+pub use self::backup::backup;
 use self::catalog::Catalog;
 #[cfg(test)]
 pub use self::files::File;
 pub use self::files::Files;
-use self::files::LockedDirectory;
-pub use self::identity::Owner;
+pub use self::files::{create_directory_for, failure, sync_directory, Ownership, SystemDirectory};
+pub use self::identity::{Owner, NAME as IDENTITY};
+pub use self::inspection::{inspect_backup, inspect_directory, Inspection};
 pub use self::jobs::JobRunner;
 pub use self::opening::{open, Opened};
+pub use self::progress::{Phase, Progress};
+pub use self::recovery::Recovery;
 pub use self::replay::Contents;
+pub use self::restore::{check_vacant, restore};
+pub use self::settling::await_commit;
+pub use self::summary::Summary;
 pub use self::writer::LogWriter;
 use crate::replica::model::work::Limits;
 use crate::{Error, Result};
@@ -48,10 +66,17 @@ pub struct Home {
     catalog: Arc<Catalog>,
 }
 
+impl Home {
+    /// A directory that an operator works on. It gets one batch at most, so the limits play no part.
+    fn new(files: Arc<dyn Files>, salt: u64) -> Home {
+        Home { files, salt, limits: LIMITS, catalog: Arc::default() }
+    }
+}
+
 /// Locks and opens the directory at `path`. This reads all its files.
 pub fn open_path(path: &Path, owner: Owner<'_>) -> Result<Opened> {
     let refusal = |reason: String| Error::Directory(format!("{path:?}: {reason}"));
-    let locked = LockedDirectory::open(path).map_err(|error| refusal(error.to_string()))?;
+    let locked = SystemDirectory::for_replica(path).map_err(|error| refusal(error.to_string()))?;
     let Some(directory) = locked else {
         return Err(refusal("it is in use by another replica: stop that one, or use another directory".to_owned()));
     };

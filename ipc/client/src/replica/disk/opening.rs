@@ -6,7 +6,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::files::{damage, is_damage, Files};
+use super::files::{is_damage, Files};
 use super::identity::{self, Identity, Owner};
 use super::replay::Contents;
 use super::segments::{self, Segment, MARK_FILE};
@@ -29,7 +29,7 @@ pub struct Opened {
 pub fn open(files: Arc<dyn Files>, owner: Owner<'_>, new_salt: u64, limits: Limits) -> io::Result<Opened> {
     let names = files.list()?;
     let fresh = Home { files, salt: new_salt, limits, catalog: Arc::default() };
-    if !names.iter().any(|name| name == identity::NAME || has_data(name)) {
+    if !is_used(&names) {
         return initialize(&fresh, owner);
     }
     let reason = match open_existing(&fresh, owner, &names) {
@@ -43,7 +43,12 @@ pub fn open(files: Arc<dyn Files>, owner: Owner<'_>, new_salt: u64, limits: Limi
     Ok(Opened { found: Found::Damaged, damage, ..initialize(&fresh, owner)? })
 }
 
-fn has_data(name: &str) -> bool {
+/// Whether a replica has used a directory with these names.
+pub fn is_used(names: &[String]) -> bool {
+    names.iter().any(|name| name == identity::NAME || has_data(name))
+}
+
+pub fn has_data(name: &str) -> bool {
     super::number_of(segments::PREFIX, name).is_some() || snapshot::number_of(name).is_some()
 }
 
@@ -63,17 +68,11 @@ fn initialize(home: &Home, owner: Owner<'_>) -> io::Result<Opened> {
 }
 
 fn open_existing(fresh: &Home, owner: Owner<'_>, names: &[String]) -> io::Result<Opened> {
-    if !names.iter().any(|name| name == identity::NAME) {
-        return Err(damage(format!("{} is missing", identity::NAME)));
-    }
-    let identity = Identity::read(&*fresh.files)?;
+    let identity = Identity::read_among(&*fresh.files, names)?;
     identity.check(owner)?;
     let home = Home { salt: identity.salt, catalog: Arc::default(), ..fresh.clone() };
     let mut log = VerifiedLog::read(&home, names)?;
     let snapshot = log.find_state(&home, names)?;
-    if log.standing.has_diverged {
-        return Err(damage("its state has differed from that of a majority".to_owned()));
-    }
 
     repair_end(&home, &log, names)?;
     let leftovers = remove_unneeded(&home, &log, names);
@@ -97,7 +96,7 @@ fn open_existing(fresh: &Home, owner: Owner<'_>, names: &[String]) -> io::Result
 }
 
 /// Cuts off what follows the last valid batch, and makes sure that this batch is on the disk.
-fn repair_end(home: &Home, log: &VerifiedLog, names: &[String]) -> io::Result<()> {
+pub fn repair_end(home: &Home, log: &VerifiedLog, names: &[String]) -> io::Result<()> {
     // The next batch may go into the previous segment, so a segment without a valid batch must not come back.
     let torn = Segment::new(log.next_serial).name();
     if names.contains(&torn) {

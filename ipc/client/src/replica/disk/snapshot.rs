@@ -40,10 +40,15 @@ pub fn open(home: &Home, number: u64) -> io::Result<Snapshot> {
     if u64::from(parts.whole().finalize()) != scan.checksum {
         return Err(invalid(&scan.name));
     }
-    let mut reader = parts.sequel_reader();
+    let version = last_version(parts.sequel_reader())?;
+    Ok(parts.into_snapshot(version))
+}
+
+/// Decodes a version and its entries, and returns the version that they lead to.
+fn last_version(mut reader: SnapshotReader) -> io::Result<Version> {
     let mut sequel = Sequel::new(&mut reader)?;
     while sequel.next_entry()?.is_some() {}
-    Ok(parts.into_snapshot(sequel.version().clone()))
+    Ok(sequel.version().clone())
 }
 
 fn invalid(name: &str) -> io::Error {
@@ -182,6 +187,16 @@ impl Draft {
         self.extend(&fields)?;
         self.finish(state_size)?;
         Ok(state_size)
+    }
+
+    /// Makes it a synced snapshot file. Its bytes so far are `state_size` bytes of a snapshot, their version, and
+    /// committed entries. Returns the version that those lead to.
+    pub fn seal_with_entries(self, state_size: u64) -> io::Result<Version> {
+        let range = state_size..self.size;
+        let checksum = checksum_of(&*self.file, range.clone())?;
+        let version = last_version(SnapshotReader::new(self.file.clone(), range, &checksum))?;
+        self.finish(state_size)?;
+        Ok(version)
     }
 
     fn finish(mut self, state_size: u64) -> io::Result<()> {

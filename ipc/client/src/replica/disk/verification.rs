@@ -120,6 +120,9 @@ impl VerifiedLog {
         if !self.has_standing {
             return Err(gap.unwrap_or_else(|| damage("the last batch of the log is malformed".to_owned())));
         }
+        if self.standing.has_diverged {
+            return Err(damage("its state has differed from that of a majority".to_owned()));
+        }
         if self.standing.snapshot == 0 {
             // Without any batch after a gap, nothing says that the directory had no state.
             return match gap {

@@ -1,5 +1,6 @@
 //! The replication protocol on a simulated group.
 
+mod backups;
 mod carelessness;
 mod changes;
 mod checks;
