@@ -121,7 +121,7 @@ impl World {
 }
 
 /// All updates in a directory, whether or not they are known to be committed.
-fn updates_in(disk: &Disk, node: u32) -> Vec<u8> {
+pub fn updates_in(disk: &Disk, node: u32) -> Vec<u8> {
     let opened = disk::open(Arc::new(disk.clone()), Owner { group: "test", node }, 7, LIMITS).expect("a directory");
     let mut current = Current::new(History::default(), Version::at(Position::default()));
     current.program = u32::MAX;

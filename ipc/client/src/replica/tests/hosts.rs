@@ -59,6 +59,8 @@ pub struct Hosts {
     pub foreign: BTreeSet<u32>,
     /// The states that processes have discarded, until a check has found them among the files that were set aside.
     pub discarded: BTreeMap<Member, Vec<u8>>,
+    /// A node that never loses its directory.
+    pub spared: Option<u32>,
     /// Whether the operator does what a refusal or a wait advises.
     pub is_attended: bool,
     pub incidents: BTreeMap<Incident, usize>,
@@ -80,6 +82,7 @@ impl Hosts {
             slow,
             foreign,
             discarded,
+            spared: None,
             is_attended: false,
             incidents,
             omitted: None,
@@ -340,6 +343,9 @@ impl World {
 
     /// Whether a majority of the nodes is certain to keep its state if this node loses its own.
     pub fn may_forget(&self, node: u32) -> bool {
+        if self.hosts.spared == Some(node) {
+            return false;
+        }
         let intact = (0..self.nodes() as u32).filter(|other| *other != node && self.hosts.is_intact(*other));
         self.allows_loss || self.hosts.directories == Directories::All && self.nodelists.is_majority(&intact.collect())
     }

@@ -89,7 +89,7 @@ fn durable(seed: u64) -> World {
     world
 }
 
-fn heal(world: &mut World) {
+pub fn heal(world: &mut World) {
     for process in world.processes.values_mut() {
         process.is_stopped = false;
         if let Some(work) = &mut process.disk {

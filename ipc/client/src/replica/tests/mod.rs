@@ -18,6 +18,7 @@ mod mistakes;
 mod older;
 mod operations;
 mod operator;
+mod recoveries;
 mod starts;
 mod trace;
 mod world;
