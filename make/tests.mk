@@ -138,9 +138,11 @@ test-upgrade: need stage $(addsuffix /built,$(filter $(RELEASE_BUILDS),$(RELEASE
 	    echo "== upgrade from $$tree"; \
 	    EVENSONG_RELEASE_TREE="$$tree" $(CARGO) test $(SYSTEM_TESTS) --no-fail-fast --test upgrade --test rolling \
 	        -- --ignored --skip from_corosync || status=1; \
+	    EVENSONG_RELEASE_TREE="$$tree" $(CARGO) test $(SYSTEM_TESTS) --test replica -- --ignored release:: || status=1; \
 	done; \
 	echo '== recorded files'; \
 	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast --test compatibility || status=1; \
+	$(CARGO) test $(SYSTEM_TESTS) --test replica -- release::recorded || status=1; \
 	$(CARGO) test $(UNIT_TESTS) --lib -q -- $(STORED_FILE_TESTS) || status=1; \
 	exit $$status
 
@@ -162,7 +164,7 @@ test-failures: need stage
 	$(CARGO) test $(SYSTEM_TESTS) --test lifecycle -- --ignored system_calls::
 
 test-replica: need stage
-	$(CARGO) test $(SYSTEM_TESTS) --test replica -- --ignored --test-threads 1 --show-output
+	$(CARGO) test $(SYSTEM_TESTS) --test replica -- --ignored --skip release:: --test-threads 1 --show-output
 
 deny:
 	@$(CARGO) deny --version >/dev/null 2>&1 || { echo 'cargo-deny is missing: cargo install --locked cargo-deny' >&2; exit 1; }

@@ -3,6 +3,8 @@
  *
  *   write     every write to the log fails
  *   snapshot  every write to a snapshot fails
+ *   read      every read of the log fails
+ *   glitch    one read of the log fails, and removes the trigger
  *   sync      every sync fails
  *   tear      a write to the log stores only its first half, and the process dies
  *   lie       every sync succeeds, and does nothing
@@ -41,11 +43,24 @@ ssize_t pwrite64(int fd, const void *data, size_t len, off64_t offset)
 
 	if (is_active("write") && is_named(fd, "/log-"))
 		return fail();
-	if (is_active("snapshot") && (is_named(fd, "/scratch-") || is_named(fd, "/snapshot-")))
+	if (is_active("snapshot") && is_named(fd, "/snapshot-"))
 		return fail();
 	if (is_active("tear") && is_named(fd, "/log-")) {
 		next(fd, data, len / 2, offset);
 		raise(SIGKILL);
+	}
+	return next(fd, data, len, offset);
+}
+
+ssize_t pread64(int fd, void *data, size_t len, off64_t offset)
+{
+	ssize_t (*next)(int, void *, size_t, off64_t) = dlsym(RTLD_NEXT, "pread64");
+
+	if (is_active("read") && is_named(fd, "/log-"))
+		return fail();
+	if (is_active("glitch") && is_named(fd, "/log-")) {
+		unlink(getenv("BAD_DISK_TRIGGER"));
+		return fail();
 	}
 	return next(fd, data, len, offset);
 }

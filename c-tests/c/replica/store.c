@@ -5,6 +5,7 @@
  *   -e              join an election instead
  *   -r ROW          the initial state has this row
  *   -b BYTES        the initial state has this much ballast
+ *   -x ROW          the apply callback fails for this row
  *
  * It prints "started", or "error CODE TEXT" and exits. It then answers each of these commands with a line: "ok", the
  * result, or "error CODE TEXT".
@@ -12,12 +13,14 @@
  *   ready           waits for 30 s at most
  *   add ROW         its update is the text "row ROW", padded with dots
  *   rows            a consistent read, which also verifies the ballast
+ *   save            prints the rows through the save callback
  *   ballast         a consistent read of its length
  *   campaign        prints the leader's token
  *   stop_waiting
  *   status          prints NAME=VALUE for the status and the counters below, separated by tabs
  *   delay MS        each later snapshot callback takes this long
  *   freeze FILE     the next snapshot callback stops the process, if it is the first to remove this file
+ *   flood COUNT     makes this many updates of 100 kB, which leave the state as it is
  *   write BYTES     a thread makes updates of this size, one at a time, which leave the state as it is
  *   rest            ends that thread, and prints the number of its updates and the longest time in microseconds
  */
@@ -29,6 +32,7 @@
 
 #define ROWS_MAX 1000
 #define ROW_UPDATE_BYTES 2000
+#define FLOOD_UPDATE_BYTES 100000
 #define PAGE 4096
 
 static struct { uint32_t count, rows[ROWS_MAX]; } list;
@@ -44,6 +48,9 @@ static atomic_long anonymous_kib;
 static _Atomic uint64_t restored_at, ready_at;
 /* How long the last snapshot callback has taken. */
 static _Atomic uint64_t snapshot_time;
+/* The row of the option -x, and the position of its update. */
+static int fatal_row = -1;
+static _Atomic uint64_t failed_at;
 static char freeze_file[256];
 static pthread_t writer;
 static uint64_t writes, longest_write;
@@ -86,7 +93,12 @@ static int apply(void *context, const evensong_update_t *update, evensong_buffer
 	if (text[0] != 'r')
 		return 0;
 	CHECK(update->len == ROW_UPDATE_BYTES && list.count < ROWS_MAX);
-	list.rows[list.count++] = atoi(text + strlen("row "));
+	int row = atoi(text + strlen("row "));
+	if (row == fatal_row) {
+		failed_at = update->stamp.position;
+		return -1;
+	}
+	list.rows[list.count++] = row;
 	return 0;
 }
 
@@ -151,6 +163,16 @@ static void add(int row)
 	report(evensong_replica_update(handle, update, sizeof(update), NULL, 0, NULL));
 }
 
+static void flood(int count)
+{
+	static const char update[FLOOD_UPDATE_BYTES];
+	cs_error_t error = CS_OK;
+
+	for (int i = 0; i < count && error == CS_OK; i++)
+		error = evensong_replica_update(handle, update, sizeof(update), NULL, 0, NULL);
+	report(error);
+}
+
 static void print_rows(void *context, void *argument)
 {
 	(void)context, (void)argument;
@@ -160,6 +182,12 @@ static void print_rows(void *context, void *argument)
 	for (uint32_t i = 0; i < list.count; i++)
 		printf(" %" PRIu32, list.rows[i]);
 	printf("\n");
+}
+
+static void save_rows(void *context, const char *version, void *argument)
+{
+	(void)version;
+	print_rows(context, argument);
 }
 
 static void measure_ballast(void *context, void *len)
@@ -184,6 +212,8 @@ static void print_status(void)
 	printf("error=%d\twaiting=%u\tmembers=%zu\ttext=%s\t", status.error, status.waiting, status.member_count, status.text);
 	printf("directory=%u\tis_durable=%u\tdamage=%s\t", status.directory, status.is_durable, status.damage);
 	printf("losses=%u\tsnapshots=%d\trestores=%d\tanonymous_kib=%ld\t", losses, snapshots, restores, anonymous_kib);
+	printf("history=%" PRIu64 "\tposition=%" PRIu64 "\t", status.stamp.history, status.stamp.position);
+	printf("remark=%s\tfailed_at=%" PRIu64 "\t", status.remark, failed_at);
 	printf("snapshot_us=%" PRIu64 "\t", snapshot_time / 1000);
 	printf("restored_at_us=%" PRIu64 "\tready_at_us=%" PRIu64 "\n", restored_at / 1000, ready_at / 1000);
 }
@@ -215,6 +245,8 @@ static void obey(const char *command, const char *argument)
 		add(atoi(argument));
 	} else if (!strcmp(command, "rows")) {
 		has_succeeded(evensong_replica_read(handle, print_rows, NULL));
+	} else if (!strcmp(command, "save")) {
+		has_succeeded(evensong_replica_save(handle, -1, save_rows, NULL));
 	} else if (!strcmp(command, "ballast")) {
 		if (has_succeeded(evensong_replica_read(handle, measure_ballast, &len)))
 			printf("%zu\n", len);
@@ -231,6 +263,8 @@ static void obey(const char *command, const char *argument)
 		strcpy(freeze_file, argument);
 		must_freeze = 1;
 		puts("ok");
+	} else if (!strcmp(command, "flood")) {
+		flood(atoi(argument));
 	} else if (!strcmp(command, "write")) {
 		is_writing = 1;
 		CHECK(!pthread_create(&writer, NULL, write_until_rest, (void *)(size_t)atoi(argument)));
@@ -253,7 +287,7 @@ int main(int argc, char **argv)
 	char line[256];
 
 	resize_ballast(0);
-	for (int option; (option = getopt(argc, argv, "d:n:f:t:er:b:")) != -1;) {
+	for (int option; (option = getopt(argc, argv, "d:n:f:t:er:b:x:")) != -1;) {
 		switch (option) {
 		case 'd': options.directory = rules.directory = optarg; break;
 		case 'n': name = optarg; break;
@@ -262,6 +296,7 @@ int main(int argc, char **argv)
 		case 'e': is_election = 1; break;
 		case 'r': list.rows[list.count++] = atoi(optarg); break;
 		case 'b': resize_ballast(strtoul(optarg, NULL, 10)); break;
+		case 'x': fatal_row = atoi(optarg); break;
 		default: return 2;
 		}
 	}

@@ -1,45 +1,14 @@
 //! Bad directories: torn, missing, damaged, failing, or not this replica's.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use c_tests::{Daemon, Program};
+use c_tests::Daemon;
 use evensong_types::cs_error_t;
 
+use crate::files::{file_named, files, flip_byte, position_of_row};
 use crate::store::*;
 use crate::{cluster, ALL};
-
-/// The files of a directory, with their contents.
-fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let mut files = BTreeMap::new();
-    for entry in fs::read_dir(directory).expect("a directory") {
-        let path = entry.expect("an entry").path();
-        if path.is_file() {
-            files.insert(path.clone(), fs::read(path).expect("a file"));
-        }
-    }
-    files
-}
-
-/// The last file whose name begins with `prefix`.
-fn file_named(directory: &Path, prefix: &str) -> PathBuf {
-    let has_prefix = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(prefix));
-    files(directory).into_keys().rfind(has_prefix).unwrap_or_else(|| panic!("no file is named {prefix}*"))
-}
-
-/// Where a log has the update that adds this row.
-fn position_of_row(log: &Path, row: u64) -> Option<usize> {
-    let update = format!("row {row}.");
-    let bytes = fs::read(log).expect("a log");
-    bytes.windows(update.len()).position(|window| window == update.as_bytes())
-}
-
-fn flip_byte(file: &Path, position: usize) {
-    let mut bytes = fs::read(file).expect("a file");
-    bytes[position] ^= 0xff;
-    fs::write(file, bytes).expect("a file");
-}
 
 #[test]
 fn a_torn_end_of_the_log_is_cut_off() {
@@ -206,14 +175,6 @@ fn a_replica_with_a_damaged_log_counts_for_nothing_that_it_has_forgotten() {
     });
 }
 
-/// Waits until the replica has stopped. Its status must name the directory and the `cause`.
-#[track_caller]
-fn expect_stop(store: &mut Store, directory: &Path, cause: &str) {
-    let status = store.await_status("error", cs_error_t::CS_ERR_FAILED_OPERATION as u64);
-    assert!(status.text("text").contains(&*directory.to_string_lossy()), "{status:?}");
-    assert!(status.text("text").contains(cause), "{status:?}");
-}
-
 fn stops_unacknowledged(fault: &str) {
     let daemon = Daemon::start();
     let directory = daemon.dir().join("store");
@@ -241,19 +202,6 @@ fn a_failed_write_stops_the_replica_and_is_not_acknowledged() {
 #[test]
 fn a_failed_sync_stops_the_replica_and_is_not_acknowledged() {
     stops_unacknowledged("sync");
-}
-
-#[test]
-fn a_failed_write_of_a_snapshot_stops_the_replica_although_the_callback_ignores_it() {
-    let daemon = Daemon::start();
-    let directory = daemon.dir().join("store");
-    let trigger = daemon.dir().join("trigger");
-    fs::write(&trigger, "").expect("a file");
-    let mut store =
-        Store::start(with_bad_disk(alone(&daemon, &directory), "snapshot", &trigger).args(["-b", "50000000"]));
-    expect_stop(&mut store, &directory, "Input/output error");
-    assert_eq!(store.number("snapshots"), 1);
-    store.stop();
 }
 
 #[test]
@@ -296,15 +244,6 @@ fn a_full_disk_stops_only_its_replica_which_returns_once_there_is_space() {
     let mut third = Store::ready(small());
     assert_eq!(third.rows(), [1, 2]);
     assert_eq!(third.number("directory"), DIRECTORY_INTACT);
-}
-
-/// The program cannot initialize, and its error names the directory and has these `words`.
-#[track_caller]
-fn expect_refusal(program: Program, directory: &Path, words: &str) {
-    let answer = program.run().stdout;
-    assert!(answer.starts_with(&error(cs_error_t::CS_ERR_ACCESS)), "{answer}");
-    assert!(answer.contains(&*directory.to_string_lossy()), "{answer}");
-    assert!(answer.contains(words), "{answer}");
 }
 
 /// A directory with one row, whose replica has ended.

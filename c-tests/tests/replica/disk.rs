@@ -8,10 +8,12 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use c_tests::lab::{Engine, Lab, Node};
+use c_tests::Program;
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
 use crate::build;
+use crate::store::in_memory;
 
 /// Where each node has its disk.
 pub const MOUNT_POINT: &str = "/run/disk";
@@ -21,6 +23,11 @@ const IMAGE_BYTES: u64 = 1 << 30;
 const MOUNT_OPTIONS: &str = "loop,commit=600,noinit_itable";
 /// A file that proves at each cut that a synced write survives, and that an unsynced one does not.
 const WITNESS: &str = "/run/disk/witness";
+
+/// The program of `store` for a lab node, with a directory on that node's disk.
+pub fn on_disk(lab: &Lab, node: usize) -> Program {
+    in_memory(lab, node).arg("-d").arg(format!("{MOUNT_POINT}/store"))
+}
 
 pub struct Disks<'a> {
     lab: &'a Lab,

@@ -2,12 +2,19 @@
 //! `c-tests/c/replica` and `examples`.
 
 mod calls;
+mod copies;
+mod damage;
 mod descriptor;
 mod directories;
 mod disk;
 mod examples;
 mod faults;
+mod files;
+mod housekeeping;
 mod large;
+mod lineages;
+mod mistakes;
+mod release;
 mod restarts;
 mod store;
 mod transfer;
@@ -34,11 +41,16 @@ fn build(name: &str, is_static: bool) -> PathBuf {
     })
 }
 
-/// Three nodes that remove a silent one within a second.
+/// A configuration that removes a silent node within a second.
+fn config() -> Config {
+    let sections = "quorum {\n  provider: corosync_votequorum\n}\nevensong {\n  failure_timeout_ms: 1000\n}";
+    Config::default().token(1000).section(sections)
+}
+
+/// Three nodes with that configuration.
 fn cluster() -> Option<Lab> {
     let lab = Lab::new(3)?;
-    let sections = "quorum {\n  provider: corosync_votequorum\n}\nevensong {\n  failure_timeout_ms: 1000\n}";
-    lab.configure(Config::default().token(1000).section(sections));
+    lab.configure(config());
     lab.form(&[Engine::Evensong; 3]);
     Some(lab)
 }

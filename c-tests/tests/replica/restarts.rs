@@ -2,25 +2,12 @@
 
 use std::fs;
 
-use c_tests::lab::{Engine, Lab};
+use c_tests::lab::Engine;
 use c_tests::{Daemon, Program};
 
-use crate::disk::{Disks, MOUNT_POINT};
+use crate::disk::{on_disk, Disks};
 use crate::store::*;
 use crate::{cluster, numbers, ALL};
-
-fn on_disk(lab: &Lab, node: usize) -> Program {
-    in_memory(lab, node).arg("-d").arg(format!("{MOUNT_POINT}/store"))
-}
-
-/// Each replica has exactly these rows, and has not been told of a loss.
-#[track_caller]
-fn expect_no_loss(stores: &mut [Store], rows: &[u64]) {
-    for store in stores {
-        assert_eq!(store.rows(), rows);
-        assert_eq!(store.number("losses"), NO_LOSS);
-    }
-}
 
 #[test]
 fn a_single_replica_keeps_its_rows_through_a_stop_and_a_crash() {

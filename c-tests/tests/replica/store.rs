@@ -20,13 +20,17 @@ pub const DIRECTORY_NONE: u64 = 0;
 pub const DIRECTORY_INTACT: u64 = 1;
 pub const DIRECTORY_EMPTY: u64 = 2;
 pub const DIRECTORY_DAMAGED: u64 = 3;
+pub const WAIT_MORE_REPLICAS: u64 = 2;
 pub const WAIT_ABSENT_NODES: u64 = 3;
 pub const WAIT_INITIAL_STATES: u64 = 8;
+pub const WAIT_LINEAGES: u64 = 12;
+pub const WAIT_SET_ASIDE: u64 = 13;
 
 // The values of the counter `losses`, which has a bit for each kind.
 pub const NO_LOSS: u64 = 0;
 pub const STARTS_EMPTY: u64 = 1 << 1;
 pub const RESTARTS: u64 = 1 << 2;
+pub const DISCARDS: u64 = 1 << 3;
 
 /// The program for a lab node, with its state in memory.
 pub fn in_memory(lab: &Lab, node: usize) -> Program {
@@ -90,6 +94,17 @@ impl Status {
 
     pub fn number(&self, name: &str) -> u64 {
         self.text(name).parse().expect("a number")
+    }
+
+    /// The history and the position of the state.
+    pub fn stamp(&self) -> (u64, u64) {
+        (self.number("history"), self.number("position"))
+    }
+
+    /// The field `text` has these words.
+    #[track_caller]
+    pub fn expect_words(&self, words: &str) {
+        assert!(self.text("text").contains(words), "{words:?} is missing: {self:?}");
     }
 }
 
@@ -164,15 +179,27 @@ impl Store {
     /// Waits until a number of the status has this value, and returns that status.
     #[track_caller]
     pub fn await_status(&mut self, name: &str, value: u64) -> Status {
+        self.await_that(&format!("{name} is {value}"), |status| status.number(name) == value)
+    }
+
+    /// Waits until the status satisfies a condition, and returns that status.
+    #[track_caller]
+    pub fn await_that(&mut self, what: &str, holds: impl Fn(&Status) -> bool) -> Status {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let status = self.status();
-            if status.number(name) == value {
+            if holds(&status) {
                 return status;
             }
-            assert!(Instant::now() < deadline, "{name} does not become {value}: {status:?}");
+            assert!(Instant::now() < deadline, "timeout while waiting until {what}: {status:?}");
             std::thread::sleep(Duration::from_millis(20));
         }
+    }
+
+    /// Waits until the replica has stopped with `CS_ERR_FAILED_OPERATION`, and returns its status.
+    #[track_caller]
+    pub fn await_stop(&mut self) -> Status {
+        self.await_status("error", cs_error_t::CS_ERR_FAILED_OPERATION as u64)
     }
 
     /// Ends the updates of the command `write`, and returns their number and the longest time.
@@ -187,4 +214,30 @@ impl Store {
     pub fn stop(self) {
         assert_eq!(self.0.finish().expect_success().stderr, "");
     }
+}
+
+/// Each replica has exactly these rows, and has not been told of a loss.
+#[track_caller]
+pub fn expect_no_loss(stores: &mut [Store], rows: &[u64]) {
+    for store in stores {
+        assert_eq!(store.rows(), rows);
+        assert_eq!(store.number("losses"), NO_LOSS);
+    }
+}
+
+/// The program cannot initialize, and its error names the directory and has these `words`.
+#[track_caller]
+pub fn expect_refusal(program: Program, directory: &Path, words: &str) {
+    let answer = program.run().stdout;
+    assert!(answer.starts_with(&error(cs_error_t::CS_ERR_ACCESS)), "{answer}");
+    assert!(answer.contains(&*directory.to_string_lossy()), "{answer}");
+    assert!(answer.contains(words), "{answer}");
+}
+
+/// Waits until the replica has stopped. Its status must name the directory and the `cause`.
+#[track_caller]
+pub fn expect_stop(store: &mut Store, directory: &Path, cause: &str) {
+    let status = store.await_stop();
+    status.expect_words(&directory.to_string_lossy());
+    status.expect_words(cause);
 }

@@ -44,10 +44,12 @@ fn a_call_starts_an_election_with_directories_although_a_node_is_missing() {
     lab.wait_until("a leader is elected", || second.ask("campaign").starts_with("token"));
 }
 
-/// Replicas on nodes 1 and 2 that have row 1. Node 3 has never had one.
+/// Replicas on nodes 1 and 2 that have row 1. Node 3 has never had one. Their logs are larger than their snapshots, so
+/// even a sender with a directory takes a snapshot for that node.
 fn majority(program: impl Fn(usize) -> Program) -> [Store; 2] {
     let mut stores = Store::group([1, 2].map(|node| with_flags(program(node), START_WITH_MAJORITY)));
     stores[0].add([1]);
+    stores[0].run("flood 1");
     stores
 }
 
@@ -94,8 +96,11 @@ fn slow_senders_succeed(program: impl Fn(usize) -> Program) {
     for sender in &mut senders {
         sender.run("delay 6000");
     }
+    let mut snapshots = || senders.iter_mut().map(|sender| sender.number("snapshots")).sum::<u64>();
+    let before = snapshots();
     let mut joiner = Store::start(program(3));
     joiner.await_status("restores", 1);
+    assert!(snapshots() > before, "no sender was slow");
     joiner.run("ready");
     assert_eq!(joiner.rows(), [1]);
     assert_eq!(joiner.number("losses"), NO_LOSS);
