@@ -13,7 +13,7 @@ use crate::replica::protocol::LeaseRequest;
 use crate::replica::public::{OnLoss, ReplicaOptions, StateMachine, Status, Version, Wait};
 use crate::{Daemon, Error, Result};
 #[cfg(doc)]
-use crate::{Loss, Stamp, State};
+use crate::{Loss, Remark, Stamp, State};
 
 /// One copy of a [`State`] or [`StateMachine`], with a thread that keeps it current. Run one on every node. Dropping it
 /// leaves the group.
@@ -100,11 +100,13 @@ use crate::{Loss, Stamp, State};
 ///   lost, no [`Loss`] is reported, and [stamps](Stamp) keep growing. Until the replica is ready,
 ///   [`Replica::read_local`] may lack the last updates before its restart.
 /// - A replica that returns gets only the updates that it has missed, if another member's log still has them. A log
-///   keeps as many bytes as the snapshot has, but at least 8 MiB and at most 128 MiB. Otherwise it gets a snapshot.
-/// - A replica writes a snapshot when its log has outgrown the previous one and 8 MiB. Allow for five times the size of
-///   the state on the disk, plus 32 MiB. The replica's own calls wait until the state has written the snapshot, but not
-///   for its sync. The other replicas' updates go on if they have a majority without this one, or if the state
-///   [writes its snapshot in parts](State::write_snapshot).
+///   keeps half as many bytes as the snapshot has, but at least 8 MiB and at most 32 MiB. Otherwise the member sends
+///   its snapshot file and its log, for which neither side needs a copy in memory.
+/// - A replica writes a snapshot when its log has outgrown half of the previous one and 8 MiB. Its own calls wait until
+///   the state has written the snapshot, but not for its sync. The other replicas' updates go on if they have a
+///   majority without this one, or if the state [writes its snapshot in parts](State::write_snapshot).
+/// - Allow for 2.75 times the size of the state on the disk, plus 32 MiB and the updates that arrive while a snapshot
+///   is written. A replica needs up to 3.5 times the state while a received snapshot replaces its own.
 /// - An update waits for the disks of a majority only. A replica whose disk falls far behind slows the senders down,
 ///   and is disconnected if its disk then takes longer than `evensong.replica_timeout_ms` for 16 MiB.
 /// - The first start needs a replica on every node, because empty directories look the same as lost ones.
@@ -113,18 +115,48 @@ use crate::{Loss, Stamp, State};
 /// |---|---|
 /// | has a log whose last write was torn by a crash | That write, which was never acknowledged, is cut off. |
 /// | is missing or empty | [`Status::directory`] says so, and the replica gets the state from the others. |
-/// | is damaged | As in the previous row. [`Status::damage`] names the subdirectory that keeps the damaged files. |
-/// | is in use, belongs to another group or node, or has a newer format | The join fails with [`Error::Directory`]. |
-/// | fails a write or a sync, as on a full disk | The replica stops with [`Error::Storage`]. |
+/// | is damaged | As in the previous row. [`Status::damage`] names the subdirectory `damaged-N`, which has the files. |
+/// | is damaged in a part of the log that its snapshot covers | The damage is ignored. |
+/// | is damaged on all nodes | The group does not start empty. [`Wait::SetAside`] says how to go on. |
+/// | is in use or unreadable, or has a newer format | The join fails with [`Error::Directory`]. |
+/// | belongs to another group or node | Likewise. If the node's id has changed, the error has the `nodeid` to set. |
+/// | fails a write or a sync of the log, as on a full disk | The replica stops with [`Error::Storage`]. |
+/// | is deleted or moved while it is in use | Likewise, after about a second. |
+/// | fails a snapshot, a transfer or a removal | The replica goes on, and shows that in [`Status::retrying`]. |
 ///
-/// Run one replica on each node. **Never put back an earlier copy of a directory,** because the replica would not know
-/// what it has forgotten; start it with an empty one instead. For the same reason, delete a directory if its node's
-/// replica has run without it. To start a whole group from a backup, give all nodes empty directories, and one of them
-/// the data as an [initial state that counts](ReplicaOptions::initial_state_counts).
+/// The replica never deletes the subdirectories `damaged-N` and `overruled-STAMP`, because they may have the last copy
+/// of an update. A directory keeps at most three, which need further space. A replica that needs a fourth fails, and
+/// asks you to move one out. If the state panics at an update, [`Remark::PanickedAt`] has its stamp. Keep the
+/// directories, and correct the program, which then applies that update and all others.
+///
+/// To start a whole group from a backup, rename all its directories, and give one replica the data as an
+/// [initial state that counts](ReplicaOptions::initial_state_counts).
 ///
 /// **To move a group to directories,** upgrade the daemons, and then make a [rolling restart](#rolling-restart) with
-/// the option. The move is complete when a ready replica reports [`Status::is_durable`] with members on all nodes.
-/// While any member lacks a directory or shares its node, the whole group has only the guarantee of memory.
+/// the option. The move is complete when a ready replica reports [`Status::is_durable`] without
+/// [`Remark::Unprotected`]. Until then, the group has only the guarantee of memory.
+///
+/// # Mistakes with directories
+///
+/// A group is *protected* once every node has had one replica, with a directory and of a release after 0.7.0, at the
+/// same time. A new group is protected from its start if all its replicas are such. Until then, [`Status::remarks`] has
+/// [`Remark::Unprotected`], and each of these mistakes can lose updates without notice.
+///
+/// - **A directory of another cluster** never replaces the history on a majority of the nodes. Its replica stops with
+///   [`Error::Foreign`], and keeps its files. Rename the directory to let it follow the group. The same happens to a
+///   node that has made updates alone, with a shortened nodelist. If no history has a majority, the group waits with
+///   [`Wait::Lineages`]. Beside empty directories only, a foreign one cannot be recognized, and is adopted. The name of
+///   the cluster plays no part.
+/// - **An earlier copy** is a backup, a reverted virtual machine, or a volume that was not mounted at the previous
+///   start. Its replica counts like one with an empty directory until it has caught up, and has [`Remark::Outdated`].
+///   This works only while a replica is present that has seen the node get further.
+/// - **Otherwise a majority can go on from that copy,** without a report and with stamps that were used before. When a
+///   replica with the lost updates returns, it reports [`Loss::Discards`], and keeps its files in the subdirectory
+///   `overruled-STAMP`. A copy of that opens as the same node's directory in a separate cluster. If no such replica
+///   returns, nobody can know of the loss. So while other nodes have the state, repair a node by renaming its
+///   directory, and not from a backup.
+/// - **A member without a directory** follows the state and submits updates, but does not count for a majority. Neither
+///   does a second replica on a node. A protected group therefore cannot move back to memory.
 ///
 /// # Adding and removing nodes
 ///
@@ -153,7 +185,7 @@ use crate::{Loss, Stamp, State};
 ///   [saved](ReplicaOptions::resume) by the application. If there is none, they start from the `initial` value that
 ///   [counts](ReplicaOptions::initial_state_counts), or else from that of the member with the lowest node id and pid.
 /// - A replica that returns with a newer copy passes it on, unless the others have made an update meanwhile. In that
-///   case it has to discard its own. [`ReplicaOptions::wait_for_all`] prevents that.
+///   case it has to discard its own, and sets any files aside. [`ReplicaOptions::wait_for_all`] prevents that.
 ///
 /// # Rolling restart
 ///
@@ -168,8 +200,10 @@ use crate::{Loss, Stamp, State};
 /// If the new replica waits for another node, repair that node. Without directories, restarting more replicas
 /// would lose the state.
 ///
-/// Replicas of release 0.7.0 and later share a group. While the group has one of release 0.6.0 or earlier, this replica
-/// takes no part, keeps its state, and waits with [`Wait::OlderReplicas`]. Upgrade such a group to 0.7.0 first.
+/// Replicas of release 0.7.0 and later share a group. The first start migrates a directory, and 0.7.0 refuses it
+/// afterwards. Once the group is [protected](#mistakes-with-directories), it leaves out any replica of 0.7.0, and
+/// [`Remark::LeftOut`] names that one. While the group has one of release 0.6.0 or earlier, this replica takes no part,
+/// keeps its state, and waits with [`Wait::OlderReplicas`]. Upgrade such a group to 0.7.0 first.
 ///
 /// # Limits
 ///
