@@ -1,6 +1,7 @@
 //! Typed facts for the daemon's diagnosis and history. They never affect the protocol.
 
-use evensong_proto::ids::{NodeId, RingId};
+use evensong_proto::ids::{ClientId, NodeId, RingId};
+use evensong_proto::replica::Report;
 
 use crate::time::Span;
 
@@ -43,6 +44,19 @@ pub enum Observation {
     Reload(NodeId),
     /// The ring has delivered another member's health summary.
     Summary(NodeId, Vec<u8>),
+    /// A local client has said something about a group of replicas.
+    Replica(ReplicaEvent),
+}
+
+/// What a local client has said about a group of replicas.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ReplicaEvent {
+    /// The replica that has this connection has sent a report.
+    Report(ClientId, Box<Report>),
+    /// A connection that has carried reports has ended.
+    Closed(ClientId),
+    /// An operator has retired the group with this printable name.
+    Retire(String),
 }
 
 /// Why a node left. Later variants are more specific explanations, and compare greater.

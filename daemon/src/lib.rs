@@ -34,7 +34,7 @@ use std::process::ExitCode;
 
 pub use config::{generated, upgrade, FILE_ENV as CONFIG_FILE_ENV};
 pub use sentinel::main as sentinel_main;
-pub use stats::{HEALTH_CHECKING, HEALTH_PROBLEMS};
+pub use stats::{HEALTH_CHECKING, HEALTH_PROBLEMS, REPLICA_GROUPS, REPLICA_MEMBERS, REPLICA_UNLISTED};
 
 /// Runs the daemon and returns its exit status. `version` identifies the build.
 pub fn main(version: &str) -> ExitCode {

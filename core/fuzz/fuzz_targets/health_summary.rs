@@ -10,6 +10,7 @@ mod health {
     pub mod fuzz;
     mod overload;
     mod replicas;
+    mod roster;
     mod summary;
 }
 

@@ -161,6 +161,16 @@ remedies! {
 
     // Replicas.
     RepairReplicas => "Repair any problem above first. Then start or repair the replicas that the group needs",
+    RestartReplicas { name } =>
+        "Repair the cause, and start the program where it does not run; `evensong replica status {name}` has the details",
+    RecoverGroup =>
+        "Only if a majority is gone for good, run `evensong replica recover` on the surviving directories, or \
+         `evensong replica restore` with a backup",
+    RetireGroup { name } => "If the group is no longer needed, run `evensong replica retire {name}`",
+    CorrectDivergence =>
+        "Correct the program so that it applies updates deterministically. Then stop the replicas with a wrong state, \
+         rename their directories, and start them again",
+    RestoreDurableVoters => "Bring nodes back online. Changing the votes does not help the durable groups below",
 
     // The sandbox.
     RestartSandboxNode { command } => "To bring it back, run: {command}",

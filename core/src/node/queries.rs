@@ -2,7 +2,7 @@
 
 use evensong_proto::control::ControlRequest;
 use evensong_proto::ids::{ClientId, GroupName, NodeId};
-use evensong_proto::replica::Notice;
+use evensong_proto::replica::{Notice, GROUP_PREFIX};
 use evensong_proto::votequorum::Info;
 use evensong_proto::{cmap, Payload, Request, Service, Status};
 
@@ -163,6 +163,11 @@ impl Node {
     /// The notices of the local replicas that do not work.
     pub fn replica_notices(&self) -> impl Iterator<Item = &Notice> {
         self.control.registry.cmap().replica_notices()
+    }
+
+    /// The name and the members (node, pid) of each cpg group of replicas.
+    pub fn replica_groups(&self) -> impl Iterator<Item = (&GroupName, &[(NodeId, u32)])> {
+        self.multicast.cpg.groups_under(GROUP_PREFIX.as_bytes())
     }
 
     /// The ring's statistics as of the latest call.

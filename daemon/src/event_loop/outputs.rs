@@ -17,7 +17,7 @@ use crate::effects::{Effects, Stop};
 use crate::health::{Guarded, Health};
 use crate::ipc::{Burst, Event, Fault, Fragment, Router, Server, Submitted};
 use crate::log::debug;
-use crate::stats::{longest_iteration, HealthKeys, IpcKeys};
+use crate::stats::{longest_iteration, HealthKeys, IpcKeys, ReplicaKeys};
 
 /// The destination of all outputs.
 #[derive(Debug)]
@@ -32,6 +32,8 @@ pub struct Outputs {
     pub health: Guarded,
     /// The statistics keys of the diagnosis.
     pub health_keys: HealthKeys,
+    /// The keys of the groups of replicas in the statistics map.
+    replica_keys: ReplicaKeys,
     /// The node's health report, on its way to [`Health::review`].
     report: Option<Box<Report>>,
 }
@@ -40,7 +42,15 @@ impl Outputs {
     /// Starts with no pending work.
     pub fn new(health: Guarded) -> Outputs {
         let (effects, ipc_keys, iterations, health_keys) = Default::default();
-        Outputs { effects, ipc_keys, iterations, health, health_keys, report: None }
+        Outputs {
+            effects,
+            ipc_keys,
+            iterations,
+            health,
+            health_keys,
+            replica_keys: ReplicaKeys::default(),
+            report: None,
+        }
     }
 
     /// Drains the node's outputs. Before a cpg message is copied to a client, `send` is called for the pending frames,
@@ -183,12 +193,17 @@ impl Router for RequestRouter<'_> {
         let mut edits = self.outputs.ipc_keys.refresh(prefix, server);
         edits.extend(refresh_knet(prefix, |peers| self.network.as_ref()?.net.knet_stats_of(peers)));
         edits.extend(longest_iteration(prefix, self.outputs.iterations.longest()));
-        if HealthKeys::overlap(prefix) {
-            let system = Instant::now();
-            if self.outputs.health.on_query(system) {
-                self.review(node, server, (system, now));
-            }
+        let system = Instant::now();
+        let reads_health = HealthKeys::overlap(prefix);
+        let reads_replicas = ReplicaKeys::overlap(prefix);
+        if (reads_health || reads_replicas) && self.outputs.health.on_query(system) {
+            self.review(node, server, (system, now));
+        }
+        if reads_health {
             edits.extend(self.outputs.health_keys.refresh(&mut self.outputs.health, system));
+        }
+        if reads_replicas {
+            edits.extend(self.outputs.replica_keys.refresh(&mut self.outputs.health, node));
         }
         Input::Map(edits)
     }

@@ -50,13 +50,15 @@ struct Identity {
     nodes: Vec<u32>,
     /// The group and the process of a replica.
     replica: Option<(String, u32)>,
+    /// The name of a group of replicas.
+    group: Option<String>,
 }
 
 impl Identity {
     fn of(problem: &Problem) -> Identity {
         let nodes = if RING_WIDE.contains(&problem.kind) { Vec::new() } else { problem.nodes.clone() };
         let replica = problem.replica.as_ref().map(|replica| (replica.group.clone(), replica.pid));
-        Identity { kind: problem.kind, link: problem.link, nodes, replica }
+        Identity { kind: problem.kind, link: problem.link, nodes, replica, group: problem.group.clone() }
     }
 }
 

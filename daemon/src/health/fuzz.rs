@@ -35,6 +35,7 @@ pub fn run(data: &[u8]) {
         withheld: None,
         has_device: false,
         observed: Vec::new(),
+        replica_groups: [("g".to_owned(), vec![(1, 7), (2, 8)])].into(),
     };
     for problem in diagnose(&cluster) {
         assert!(!problem.what.chars().chain(problem.advice.chars()).any(char::is_control), "{problem:?}");
@@ -73,10 +74,11 @@ mod tests {
         }
 
         #[test]
-        fn no_damage_to_a_summary_makes_the_diagnosis_panic(at in 0usize..230, byte: u8) {
+        fn no_damage_to_a_summary_makes_the_diagnosis_panic(at in 0usize..325, byte: u8) {
             let mut text = br#"{"ring":8,"version":"1","settings":{"a":"b"},"reload":{"request":[8,1],"error":"x"},
                 "findings":[{"kind":"link_down","link":1,"peers":[3],"figure":9}],
-                "replicas":{"named":[{"group":"g","pid":7,"conditions":{"waiting":"x"}}],"unnamed":1}}"#.to_vec();
+                "replicas":{"named":[{"group":"g","pid":7,"conditions":{"waiting":"x"}}],"unnamed":1},
+                "roster":{"retired":{"h":1},"reports":["group=g\tdir=/d\tvoters=1,2\texpected=1,3\tbehind=2,9"]}}"#.to_vec();
             text.retain(|byte| !byte.is_ascii_whitespace());
             text.insert(at, byte);
             super::run(&text);

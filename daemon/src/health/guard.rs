@@ -7,9 +7,12 @@
 use std::time::Instant;
 
 use evensong_core::containment::contain_panic;
+use evensong_core::node::Node;
 
 use super::diagnosis::{self, Problem};
+use super::listing::Listing;
 use super::replicas::Replicas;
+use super::roster::Roster;
 use super::summary::Summary;
 use super::{failure_findings, Health};
 use crate::failures::{self, Operation};
@@ -50,8 +53,10 @@ impl Guarded {
     /// Replaces a review.
     fn list_failures(&mut self, now: Instant) {
         let Health { summary, problems, reviewed, setup, .. } = &mut self.health;
-        let (findings, replicas) = (failure_findings(&[], now), Replicas::default());
-        *summary = Summary { findings, replicas, ..std::mem::take(summary) }.bounded();
+        let findings = failure_findings(&[], now);
+        *summary =
+            Summary { findings, replicas: Replicas::default(), roster: Roster::default(), ..std::mem::take(summary) }
+                .bounded();
         (*problems, *reviewed) = (diagnosis::own_problems(&setup.layout, setup.node, summary), Some(now));
     }
 
@@ -107,6 +112,13 @@ impl Guarded {
         let mut records = Vec::new();
         self.with(|health| records = health.records(now));
         records
+    }
+
+    /// The records of the groups of replicas; none once the diagnosis has stopped.
+    pub fn listing(&mut self, node: &Node) -> Listing {
+        let mut listing = Listing::default();
+        self.with(|health| listing = Listing::new(&health.cluster(node)));
+        listing
     }
 }
 

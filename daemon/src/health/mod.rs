@@ -8,7 +8,9 @@
 //! |---|---|
 //! | `peers`, `peer`, `link` | track the other nodes and the links to them |
 //! | `local`, `overload`, `reloads`, `inspector` | collect evidence about the local node and its next start |
-//! | `replicas` | defines what a summary says about the replicas of applications |
+//! | `replicas` | defines what a summary says about the replicas of applications that wait |
+//! | `register`, `roster` | remember the local replicas, and define what a summary says about all of them |
+//! | `listing` | builds the records for `evensong replica status` |
 //! | `setup` | extracts the settings that the diagnosis needs |
 //! | `summary` | defines the findings and their encoding |
 //! | `diagnosis` | derives the problems from all summaries |
@@ -22,12 +24,15 @@ mod fuzz;
 mod guard;
 mod inspector;
 mod link;
+mod listing;
 mod local;
 mod overload;
 mod peer;
 mod peers;
+mod register;
 mod reloads;
 mod replicas;
+mod roster;
 mod setup;
 mod summary;
 
@@ -41,6 +46,7 @@ use evensong_core::node::Node;
 use evensong_core::observation::{Departure, Observation};
 use evensong_core::time::Span;
 use evensong_proto::ids::NodeId;
+use evensong_proto::text::printable;
 use evensong_proto::Value;
 use serde_json::json;
 
@@ -54,6 +60,7 @@ use self::overload::OverloadWatch;
 pub use self::peer::LivenessSign;
 use self::peer::Viewpoint;
 use self::peers::Peers;
+use self::register::Register;
 use self::reloads::Reloads;
 use self::replicas::Replicas;
 pub use self::setup::Setup;
@@ -102,6 +109,7 @@ pub struct Health {
     loss: LossWatch,
     overload: OverloadWatch,
     reloads: Reloads,
+    register: Register,
     inspector: Inspector,
     /// Whether the latest query has started a check of the files, for which its client should wait.
     awaits_check: bool,
@@ -141,6 +149,7 @@ impl Health {
             loss: LossWatch::default(),
             overload: OverloadWatch::default(),
             reloads: Reloads::default(),
+            register: Register::open(&setup.state_dir, setup.node),
             inspector: Inspector::start(Arc::clone(&setup)),
             awaits_check: false,
             alarms: Alarms::default(),
@@ -162,7 +171,8 @@ impl Health {
 
     /// Schedules a review soon.
     fn review_soon(&mut self, now: Instant) {
-        (self.due, self.urgent) = (self.due.min(now + SOON + self.slack()), self.setup.has_peers);
+        self.due = self.due.min(now + SOON + self.slack());
+        self.urgent = self.setup.has_peers || self.register.is_unsaved();
     }
 
     /// The extra delay for large clusters. It is zero for up to 45 nodes.
@@ -205,6 +215,16 @@ impl Health {
             }
             Observation::Summary(node, bytes) => {
                 self.peers.on_summary(node, &bytes);
+                if let Some(summary) = self.peers.records.get(&node.0).and_then(|peer| peer.summary.as_ref()) {
+                    self.register.on_retirements(&summary.roster.retired);
+                }
+                None
+            }
+            Observation::Replica(event) => {
+                let is_news = self.register.on_event(event);
+                if !is_news && !self.register.is_unsaved() {
+                    return;
+                }
                 None
             }
         };
@@ -310,7 +330,10 @@ impl Health {
         server: &Server,
         now: Instant,
     ) {
-        (self.reviewed, self.due, self.urgent) = (Some(now), now + INTERVAL + self.slack(), false);
+        self.register.save();
+        self.reviewed = Some(now);
+        self.due = now + INTERVAL + self.slack();
+        self.urgent = self.register.is_unsaved();
         let used = node.links().iter().filter_map(|link| Some(((link.node.0, link.number.0), link.address?)));
         let mut findings = self.inspector.compare_with(&self.setup, used.collect(), &self.peers.members);
         self.recognize_outdated(node, now);
@@ -322,9 +345,10 @@ impl Health {
         let (ring, version) = (self.peers.ring.seq, std::mem::take(&mut self.summary.version));
         let (reload, replicas) = (self.reloads.last.clone(), Replicas::new(node.replica_notices()));
         let addresses = self.setup.layout.link_digests();
-        self.summary = Summary { ring, version, settings, addresses, reload, findings, replicas }.bounded();
+        let roster = self.register.roster();
+        self.summary = Summary { ring, version, settings, addresses, reload, findings, replicas, roster }.bounded();
         let progress = now.checked_sub(duration(report.since_progress)).unwrap_or(now);
-        self.problems = diagnose(&self.cluster(node, report));
+        self.problems = diagnose(&self.observed_cluster(node, report));
         self.record_changes(progress, now);
         self.publish(now);
     }
@@ -401,20 +425,26 @@ impl Health {
         local.chain(self.peers.findings(&view)).collect()
     }
 
-    fn cluster(&self, node: &Node, report: Report) -> Cluster<'_> {
+    /// The cluster with the faults that the core has observed.
+    fn observed_cluster(&self, node: &Node, report: Report) -> Cluster<'_> {
+        let delivery =
+            report.ring.map(|ring| Problem::of_core(Kind::Delivery, ring, report.delivery == Delivery::Stalled));
+        let group = report.group.map(|group| Problem::of_core(Kind::BlockedGroup, group, false));
+        Cluster { withheld: report.quorum, observed: delivery.into_iter().chain(group).collect(), ..self.cluster(node) }
+    }
+
+    fn cluster(&self, node: &Node) -> Cluster<'_> {
         let member = |id: &u32| Member {
             node: *id,
             config_version: config_version(node, *id),
             flags: node.votes_of(NodeId(*id)).map(|info| info.flags),
             votes: node.votes_of(NodeId(*id)).map_or(0, |info| info.votes),
-            summary: match *id == self.setup.node {
-                true => Some(&self.summary),
-                false => self.peers.records.get(id).and_then(|peer| peer.summary.as_ref()),
+            summary: if *id == self.setup.node {
+                Some(&self.summary)
+            } else {
+                self.peers.records.get(id).and_then(|peer| peer.summary.as_ref())
             },
         };
-        let delivery =
-            report.ring.map(|ring| Problem::of_core(Kind::Delivery, ring, report.delivery == Delivery::Stalled));
-        let group = report.group.map(|group| Problem::of_core(Kind::BlockedGroup, group, false));
         Cluster {
             layout: &self.setup.layout,
             ring: self.peers.ring.seq,
@@ -422,9 +452,10 @@ impl Health {
             votes: node.votes_of(node.id()),
             tracked_votes: tracked_votes(node),
             awaited_tie_breaker: node.awaited_tie_breaker().map(|holder| holder.0),
-            withheld: report.quorum,
+            withheld: None,
             has_device: node.config().quorum.device.is_some(),
-            observed: delivery.into_iter().chain(group).collect(),
+            observed: Vec::new(),
+            replica_groups: replica_groups(node),
         }
     }
 
@@ -467,9 +498,20 @@ impl Health {
 fn failure_findings(known: &[Finding], now: Instant) -> Vec<Finding> {
     let mut listed = failures::listed(now);
     if known.iter().any(|finding| finding.kind == Kind::StateDir) {
-        listed.retain(|operation, _| !matches!(operation, Operation::State | Operation::History));
+        listed.retain(|operation, _| !matches!(operation, Operation::State | Operation::History | Operation::Register));
     }
     listed.into_values().map(|detail| Finding::new(Kind::DaemonError, detail)).collect()
+}
+
+/// The members of each cpg group of replicas, by the name that their reports have.
+fn replica_groups(node: &Node) -> BTreeMap<String, Vec<(u32, u32)>> {
+    let mut groups = BTreeMap::new();
+    for (name, members) in node.replica_groups() {
+        if !members.is_empty() {
+            groups.insert(printable(name.bytes()), members.iter().map(|(node, pid)| (node.0, *pid)).collect());
+        }
+    }
+    groups
 }
 
 fn tracked_votes(node: &Node) -> u32 {

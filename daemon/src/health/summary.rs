@@ -10,6 +10,7 @@ use evensong_proto::ids::NODES_MAX;
 use serde::{Deserialize, Serialize};
 
 use super::replicas::Replicas;
+use super::roster::Roster;
 
 /// Most findings in a summary.
 const FINDINGS_MAX: usize = 48;
@@ -96,6 +97,8 @@ pub enum Kind {
     ClientLimit,
     /// A replica of an application waits, or keeps failing.
     Replica,
+    /// A durable group lacks a working replica, or the states of a group differ.
+    ReplicaGroup,
     // The next four kinds are only evidence, and are never reported as problems.
     /// Packets from an absent node arrive.
     Heard,
@@ -213,6 +216,9 @@ pub struct Summary {
     /// releases ignore them.
     #[serde(skip_serializing_if = "Replicas::is_empty")]
     pub replicas: Replicas,
+    /// The reports of the local replicas. They come last, because they change most often.
+    #[serde(skip_serializing_if = "Roster::is_empty")]
+    pub roster: Roster,
 }
 
 impl Summary {
@@ -220,6 +226,7 @@ impl Summary {
     pub fn bounded(mut self) -> Summary {
         let mut remaining = NAMED_MAX;
         self.replicas = self.replicas.bounded();
+        self.roster.bound();
         self.findings.truncate(FINDINGS_MAX);
         self.findings
             .retain(|finding| remaining.checked_sub(finding.peers.len()).map(|rest| remaining = rest).is_some());
@@ -252,7 +259,7 @@ impl Summary {
 
     /// Drops the least important entry. Returns false if none is left.
     fn shorten(&mut self) -> bool {
-        let has_dropped_replica = self.replicas.shorten();
+        let has_dropped_replica = self.replicas.shorten() || self.roster.shorten();
         if has_dropped_replica {
             return true;
         }
@@ -265,12 +272,13 @@ impl Summary {
     }
 
     /// Whether the two summaries are equal apart from `version`, the `detail` and `figure` of their findings, and the
-    /// conditions of their replicas.
+    /// conditions and measurements of their replicas.
     pub fn is_like(&self, other: &Summary) -> bool {
         let alike =
             |(one, two): (&Finding, &Finding)| (one.kind, one.link, &one.peers) == (two.kind, two.link, &two.peers);
         (self.ring, &self.settings, &self.reload) == (other.ring, &other.settings, &other.reload)
             && self.replicas.is_like(&other.replicas)
+            && self.roster.is_like(&other.roster)
             && self.findings.len() == other.findings.len()
             && self.findings.iter().zip(&other.findings).all(alike)
     }

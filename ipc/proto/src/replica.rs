@@ -6,10 +6,25 @@
 //!
 //! The value is UTF-8, with a NUL between two fields: the group's name, the process id in decimal, and then a name
 //! and a text for each condition.
+//!
+//! A replica's other values are in its [`Report`], because a daemon of release 0.7.0 shows each condition as a problem.
+
+mod report;
 
 use std::collections::BTreeMap;
 
+pub use self::report::{Activity, Comparison, Measurements, Report, REPORT_KEY};
 use crate::text::printable;
+
+/// The name of a replica's cpg group is this prefix and the name that its program gives.
+pub const GROUP_PREFIX: &str = "replica:";
+/// Most bytes of the printable name of a cpg group.
+pub const GROUP_MAX: usize = 4 * 128;
+/// A `Set` of this key of the statistics map retires the group whose printable name is the value.
+pub const RETIRE_KEY: &str = "stats.replica.retire";
+/// Setting this key of the configuration map to the printable name of a group makes its local replicas start a comparison
+/// of digests. Each replica watches the keys with this prefix anyway, to notice reloads.
+pub const CHECK_KEY: &str = "config.replica_check";
 
 /// The key that takes a notice. It cannot be read.
 pub const NOTICE_KEY: &str = "stats.replica.notice";

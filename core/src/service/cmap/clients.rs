@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use evensong_proto::cmap::{Answer, Entry, Request};
 use evensong_proto::ids::ClientId;
-use evensong_proto::replica::{Notice, NOTICE_KEY};
+use evensong_proto::replica::{Notice, Report, GROUP_MAX, NOTICE_KEY, REPORT_KEY, RETIRE_KEY};
+use evensong_proto::text::printable;
 use evensong_proto::{Status, Value, REPLY_SIZE, VALUE_MAX};
 
 use super::guarded::is_read_only;
 use super::trackers::{Tracker, Trackers, ADD, DELETE, MODIFY, PREFIX};
 use crate::config::InlineKey;
 use crate::map::{Map, Refused, SECRET_KEY};
+use crate::observation::ReplicaEvent;
 use crate::service::context::Maps;
 use crate::stats::{cleared_by, CLEAR};
 
@@ -45,6 +47,8 @@ pub struct Client {
     pub privileged: bool,
     /// Why the replica that has opened this connection does not work.
     pub notice: Option<Box<Notice>>,
+    /// Whether a replica has sent a report on this connection.
+    pub has_reported: bool,
 }
 
 fn status(refused: Refused) -> Status {
@@ -139,6 +143,26 @@ impl Client {
                 Ok(None)
             }
             Request::UseMap { .. } => Err(Status::NotExist),
+        }
+    }
+
+    /// The event for the daemon, if the request is a replica's report or retires a group.
+    pub fn replica_event(&mut self, client: ClientId, request: &Request) -> Result<Option<ReplicaEvent>, Status> {
+        let Request::Set { key, value } = request else { return Ok(None) };
+        if self.map != STATS {
+            return Ok(None);
+        }
+        match (key.as_str(), value) {
+            (REPORT_KEY, Value::Binary(bytes)) => {
+                let report = std::str::from_utf8(bytes).ok().and_then(Report::decode).ok_or(Status::InvalidParam)?;
+                self.has_reported = true;
+                Ok(Some(ReplicaEvent::Report(client, Box::new(report))))
+            }
+            (RETIRE_KEY, Value::Text(name)) if name.len() <= GROUP_MAX => {
+                Ok(Some(ReplicaEvent::Retire(printable(name))))
+            }
+            (REPORT_KEY | RETIRE_KEY, _) => Err(Status::InvalidParam),
+            _ => Ok(None),
         }
     }
 

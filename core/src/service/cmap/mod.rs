@@ -32,6 +32,7 @@ use super::clients::Clients;
 use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::health::Refusal;
 use crate::map::{Change, DROP_FROM_KEY};
+use crate::observation::{Observation, ReplicaEvent};
 use crate::output::{LogLevel, Output, RuntimeSetting};
 use crate::time::{Instant, Span};
 use crate::wire::service::Incoming;
@@ -123,6 +124,14 @@ impl Cmap {
             }
         }
         let Some(state) = self.clients.get_mut(client) else { return Outcome::Refused(Status::BadHandle) };
+        match state.replica_event(client, &request) {
+            Ok(None) => {}
+            Ok(Some(event)) => {
+                context.observe(Observation::Replica(event));
+                return Ok(None).into();
+            }
+            Err(status) => return Outcome::Refused(status),
+        }
         let set = match &request {
             Request::Set { key, .. } if state.map == CONFIG => key.clone(),
             _ => String::new(),
@@ -309,7 +318,10 @@ impl ControlService for Cmap {
         self.clients.insert(client, Client::default());
     }
 
-    fn disconnect(&mut self, client: ClientId, _: &mut Context<'_>) {
+    fn disconnect(&mut self, client: ClientId, context: &mut Context<'_>) {
+        if self.clients.get(client).is_some_and(|state| state.has_reported) {
+            context.observe(Observation::Replica(ReplicaEvent::Closed(client)));
+        }
         self.dumps.retain(|(_, waiting)| *waiting != client);
         self.notifications.disconnect(client);
         self.trackers.disconnect(client);

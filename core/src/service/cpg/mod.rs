@@ -293,6 +293,12 @@ impl Cpg {
         self.groups.names()
     }
 
+    /// The name and the members of each group whose name begins with `prefix`.
+    pub fn groups_under<'a>(&'a self, prefix: &'a [u8]) -> impl Iterator<Item = (&'a GroupName, &'a [(NodeId, u32)])> {
+        let names = self.groups.names().filter(move |name| name.bytes().starts_with(prefix));
+        names.filter_map(|name| Some((name, &self.groups.get(self.groups.find(name.bytes())?).members[..])))
+    }
+
     /// Name of a group.
     pub fn name(&self, group: GroupIndex) -> &GroupName {
         &self.groups.get(group).name

@@ -9,12 +9,16 @@ mod absent;
 mod advice;
 mod causes;
 mod changes;
+mod durable;
+mod groups;
 mod layout;
 mod links;
 mod members;
 mod quorum;
 mod replicas;
 mod sandbox;
+
+use std::collections::BTreeMap;
 
 use evensong_core::health::Diagnosis;
 use evensong_proto::text::printable;
@@ -23,6 +27,8 @@ use serde::Serialize;
 
 pub use self::advice::Advice;
 pub use self::causes::Cause;
+pub use self::durable::{margin, problem as group_problem};
+pub use self::groups::{survey, Group, Seat};
 pub use self::layout::{Layout, Listed};
 use super::replicas::Replica;
 use super::summary::{Finding, Kind, Summary};
@@ -66,6 +72,8 @@ pub struct Cluster<'a> {
     pub has_device: bool,
     /// The problems that the core has observed.
     pub observed: Vec<Problem>,
+    /// The members (node, pid) of each cpg group of replicas, by its printable name.
+    pub replica_groups: BTreeMap<String, Vec<(u32, u32)>>,
 }
 
 /// The impact of a problem.
@@ -96,6 +104,9 @@ pub struct Problem {
     /// The replica concerned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replica: Option<Replica>,
+    /// The group of replicas concerned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
     /// The nodes whose absence it explains.
     #[serde(skip)]
     pub absent: Vec<u32>,
@@ -115,6 +126,7 @@ impl Problem {
             what: what.into(),
             advice: advice.into(),
             replica: None,
+            group: None,
             absent: Vec::new(),
             cause: None,
         }
@@ -177,8 +189,9 @@ impl Cluster<'_> {
 
 /// Returns up to `PROBLEMS_MAX` problems, the most severe first.
 pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
+    let groups = survey(cluster);
     let mut problems: Vec<Problem> =
-        quorum::problem(cluster).into_iter().chain(cluster.observed.iter().cloned()).collect();
+        quorum::problem(cluster, &groups).into_iter().chain(cluster.observed.iter().cloned()).collect();
     if !cluster.is_isolated() {
         problems.extend(absent::problems(cluster));
     }
@@ -194,6 +207,7 @@ pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
         problems = problems.into_iter().map(sandbox::advise).collect();
     }
     // The replicas come last, because a fault of the cluster makes all of them wait.
+    problems.extend(durable::problems(cluster, &groups));
     problems.extend(replicas::problems(cluster));
     problems.sort_by_key(|problem| problem.severity);
     problems.into_iter().take(PROBLEMS_MAX).map(Problem::printable).collect()
@@ -212,6 +226,7 @@ pub fn own_problems(layout: &Layout, node: u32, summary: &Summary) -> Vec<Proble
         withheld: None,
         has_device: false,
         observed: Vec::new(),
+        replica_groups: BTreeMap::new(),
     };
     members::problems(&cluster).into_iter().map(Problem::printable).collect()
 }

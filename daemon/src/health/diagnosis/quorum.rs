@@ -7,26 +7,29 @@ use evensong_core::service::votequorum::info_flag;
 use evensong_proto::votequorum::Info;
 
 use super::advice::{Advice, Remedy};
+use super::groups::Group;
 use super::{Cluster, Problem, Severity};
 use crate::health::summary::Kind;
 
 const CANCEL_WAIT: &str = "corosync-cmapctl -s quorum.cancel_wait_for_all u8 1";
 
 /// Returns the problem of a ring without quorum.
-pub fn problem(cluster: &Cluster<'_>) -> Option<Problem> {
+pub fn problem(cluster: &Cluster<'_>, groups: &[Group<'_>]) -> Option<Problem> {
     let info = cluster.votes.as_ref()?;
     if info.flags & info_flag::QUORATE != 0 {
         return None;
     }
+    let needs_nodes = groups.iter().any(|group| group.needs_absent_nodes(cluster));
+    let tally = Tally { needs_nodes, ..Tally::new(cluster, info) };
     let (what, advice) = if cluster.is_isolated() {
         ("this node is isolated".to_owned(), Advice::new(Remedy::RepairLocalFault))
     } else if let Some(withheld) = &cluster.withheld {
         (withheld.what.clone(), Advice::passed_on(withheld.advice))
     } else if let Some(holder) = cluster.awaited_tie_breaker {
-        let (votes, advice) = Tally::new(cluster, info).describe();
+        let (votes, advice) = tally.describe();
         (format!("{votes}; waiting for {}, which decides the tie", cluster.layout.title(holder)), advice)
     } else {
-        Tally::new(cluster, info).describe()
+        tally.describe()
     };
     let problem = Problem::new(Kind::NoQuorum, &[], format!("No quorum: {what}. Activity blocked"), advice);
     Some(Problem { severity: Severity::Critical, ..problem })
@@ -45,6 +48,8 @@ struct Tally {
     tracked: u32,
     waits_for_all: bool,
     has_absent_nodes: bool,
+    /// Whether a durable group lacks its majority without the absent nodes, however many votes the ring has.
+    needs_nodes: bool,
     /// The id and the votes of the member that would get more votes. All members name the same one.
     first_member: (u32, u32),
 }
@@ -74,6 +79,7 @@ impl Tally {
             tracked: cluster.tracked_votes,
             waits_for_all: info.flags & info_flag::WAIT_FOR_ALL != 0,
             has_absent_nodes: lacks_listed_node || cluster.layout.discovery,
+            needs_nodes: false,
             first_member: first_member.unwrap_or((info.node.0, info.votes)),
         }
     }
@@ -95,6 +101,9 @@ impl Tally {
     fn advice(self) -> Advice {
         if !self.has_absent_nodes && self.uncast == 0 {
             return self.advice_for_complete_ring();
+        }
+        if self.has_absent_nodes && self.needs_nodes {
+            return Advice::new(Remedy::RestoreDurableVoters);
         }
         let change = self.change();
         let commands = self.commands(change);
@@ -170,6 +179,7 @@ mod tests {
         tracked: 0,
         waits_for_all: false,
         has_absent_nodes: true,
+        needs_nodes: false,
         first_member: (7, 1),
     };
 

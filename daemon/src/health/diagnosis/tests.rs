@@ -37,6 +37,7 @@ fn diagnose_summaries(layout: &Layout, summaries: &[Summary]) -> Vec<Problem> {
         votes: None,
         tracked_votes: 0,
         awaited_tie_breaker: None,
+        replica_groups: Default::default(),
         withheld: None,
         has_device: false,
         observed: Vec::new(),
