@@ -11,10 +11,11 @@ pub struct Schema(Value);
 
 /// Pairs of a definition in the schema and a command whose output must match it. The commands run in this order, so the
 /// second `evensong status` follows the kill of node 2.
-const COMMANDS: [(&str, &str); 20] = [
+const COMMANDS: [(&str, &str); 21] = [
     ("history", "evensong history"),
     ("status", "evensong status"),
     ("report", "evensong report"),
+    ("replicas", "evensong replica status"),
     ("keys", "corosync-cmapctl"),
     ("keys", "corosync-cmapctl -m stats"),
     ("links", "corosync-cfgtool -s"),

@@ -9,7 +9,16 @@ use evensong_command::output::status::{
 
 fn problem(kind: &str, nodes: &[u32], what: &str, advice: &str) -> Problem {
     let [kind, what, advice] = [kind, what, advice].map(str::to_owned);
-    Problem { severity: Severity::Warning, kind, nodes: nodes.to_vec(), link: None, what, advice, replica: None }
+    Problem {
+        severity: Severity::Warning,
+        kind,
+        nodes: nodes.to_vec(),
+        link: None,
+        what,
+        advice,
+        replica: None,
+        group: None,
+    }
 }
 
 /// A healthy cluster of three nodes.

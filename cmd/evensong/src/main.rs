@@ -4,14 +4,15 @@
 //!
 //! The module `source` queries the daemon through the ordinary client interfaces and builds a `Snapshot`, which
 //! includes the problems that the daemon has diagnosed. `table` lays a snapshot out. The modules `report`, `support`
-//! and `top` print it for the subcommands `status`, `report` and `top` respectively. `history`, `metrics`, `config` and
-//! `sandbox` each have a module of the same name.
+//! and `top` print it for the subcommands `status`, `report` and `top` respectively. `history`, `metrics`, `config`,
+//! `replica` and `sandbox` each have a module of the same name.
 
 mod config;
 #[cfg(test)]
 mod examples;
 mod history;
 mod metrics;
+mod replica;
 mod report;
 mod sandbox;
 mod source;
@@ -68,6 +69,9 @@ enum What {
     /// Work with configuration files
     #[command(subcommand)]
     Config(config::Command),
+    /// Watch and operate groups of replicas
+    #[command(subcommand)]
+    Replica(replica::Command),
     /// Run a throwaway cluster on this host, without root
     Sandbox(sandbox::Options),
     /// Print the JSON Schema for the --json output of evensong and the corosync-* commands
@@ -96,6 +100,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
         What::History(options) => history::run(options),
         What::Metrics(options) => metrics::run(&options).map(|()| 0),
         What::Config(command) => config::run(command),
+        What::Replica(command) => replica::run(command),
         What::Sandbox(options) => sandbox::run(options),
         What::Schema => print_json(&output::schema()).map(|()| 0),
         What::Top { interval } => top::run(interval).map(|()| 0),

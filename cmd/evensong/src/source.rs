@@ -157,7 +157,7 @@ impl Source {
         let sent = read(&self.config, "runtime.services.cpg.")?;
         self.await_check();
         let statistics = read(&self.statistics, "stats.")?;
-        let own = self.own()?;
+        let own = node_of(&self.cluster.cfg)?;
         let text = |key| self.config.text(key).map_err(lost);
         let timeout = self.config.number("runtime.config.totem.token").map_err(lost)?;
         let port = self.config.number("totem.interface.0.mcastport").map_err(lost)?;
@@ -230,13 +230,6 @@ impl Source {
                 Some(_) => {}
                 None => return Err(Failure::new("Timed out waiting for the daemon to report the membership")),
             }
-        }
-    }
-
-    fn own(&self) -> Result<u32, Failure> {
-        match self.cluster.cfg.ask(Request::LocalGet).map_err(lost)? {
-            Some(ControlAnswer::Cfg(Answer::Node { node })) => Ok(node.0),
-            _ => Err(Failure::new("Could not get the local node id")),
         }
     }
 
@@ -349,6 +342,18 @@ impl Source {
             Group { name, members }
         };
         Ok(groups.into_iter().map(group).collect())
+    }
+}
+
+/// The id of the daemon's node.
+pub fn local_node() -> Result<u32, Failure> {
+    node_of(&Session::open_command(Service::Cfg).map_err(lost)?)
+}
+
+fn node_of(cfg: &Session) -> Result<u32, Failure> {
+    match cfg.ask(Request::LocalGet).map_err(lost)? {
+        Some(ControlAnswer::Cfg(Answer::Node { node })) => Ok(node.0),
+        _ => Err(Failure::new("Could not get the local node id")),
     }
 }
 

@@ -6,6 +6,7 @@ pub mod cmap;
 pub mod history;
 pub mod quorum;
 pub mod record;
+pub mod replica;
 pub mod report;
 mod schema;
 pub mod status;

@@ -253,6 +253,10 @@ pub struct Problem {
     /// problem that counts the further replicas of a node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<Replica>,
+    /// For the kind `replica_group`, the name of the process group. Absent otherwise, and for the problem that counts
+    /// the further groups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
 }
 
 /// A replica of an application that waits, or that keeps failing.

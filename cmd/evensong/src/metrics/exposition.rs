@@ -2,12 +2,14 @@
 
 use std::collections::HashMap;
 
+use evensong_command::output::replica::{Group, Replica, State};
 use evensong_command::output::status::{Client, Node, Problem, Quorum, Severity, Snapshot};
 use evensong_command::printable;
 use evensong_core::stats::{self, health};
 use evensong_proto::Value;
 use prometheus::{Counter, Gauge, Opts, Registry, TextEncoder};
 
+use crate::replica;
 use crate::source::Keys;
 
 /// The metrics of a daemon that cannot be queried.
@@ -21,6 +23,9 @@ pub fn up(status: &Snapshot, stats: &Keys) -> String {
         cluster(out, status, stats);
         problems(out, status);
         replicas(out, status);
+        for group in &replica::parse(stats).groups {
+            replica_group(out, group);
+        }
         quorum(out, &status.quorum);
         // A single node has no token.
         if status.ring.transport != "none" {
@@ -107,6 +112,42 @@ fn replicas(out: &Samples, status: &Snapshot) {
             out.flag("replica_condition", "What a replica waits for, or the error that it keeps getting.", true);
         }
     }
+}
+
+fn replica_group(out: &Samples, group: &Group) {
+    let out = out.label("group", &group.group);
+    out.flag("replica_group_healthy", "Whether evensong status has no problem of the group.", group.problem.is_none());
+    out.flag("replica_group_durable", "Whether updates survive the restart of all replicas.", group.durable);
+    out.gauge("replica_group_version", "The version that all voting replicas have.", group.version.map(f64::from));
+    if let Some(spare) = group.spare {
+        out.gauge("replica_group_voters", "Nodes that count for the majority.", group.voters.len() as f64);
+        out.gauge("replica_group_expected", "Nodes on which the group is to run.", group.expected.len() as f64);
+        out.gauge("replica_group_spare", "Further failures that it survives; negative once stopped.", spare as f64);
+    }
+    for member in &group.replicas {
+        replica_member(&out, member);
+    }
+}
+
+fn replica_member(out: &Samples, replica: &Replica) {
+    let pid = replica.pid.map(|pid| pid.to_string()).unwrap_or_default();
+    let out = out.label("node_id", replica.node).label("name", &replica.name).label("pid", pid);
+    for state in State::ALL {
+        out.label("state", state.name()).flag("replica_state", "1 for the replica's state.", state == replica.state);
+    }
+    let info = out.label("role", replica.role.as_deref().unwrap_or_default());
+    let info = info.label("directory", replica.directory.as_deref().unwrap_or_default());
+    info.flag("replica_info", "The replica's role and directory.", true);
+    if let (State::Stopped, Some(failure)) = (replica.state, &replica.reason) {
+        out.label("text", failure).flag("replica_failure", "The error with which the replica has stopped.", true);
+    }
+    let scaled = |value: Option<u64>, divisor: f64| value.map(|value| value as f64 / divisor);
+    out.gauge("replica_position", "The position of the replica's state.", scaled(replica.position, 1.0));
+    out.gauge("replica_lag_entries", "Committed entries that the replica lacks.", scaled(replica.lag, 1.0));
+    out.gauge("replica_disk_bytes", "Space that the replica's directory takes.", scaled(replica.disk_bytes, 1.0));
+    out.gauge("replica_sync_seconds", "Moving average of the time to sync a batch.", scaled(replica.sync_us, 1e6));
+    let version = replica.program_version.map(f64::from);
+    out.gauge("replica_program_version", "The version that the replica's program declares.", version);
 }
 
 fn quorum(out: &Samples, quorum: &Quorum) {

@@ -1,0 +1,129 @@
+//! `evensong replica check`: has a local replica start a comparison of digests, and waits for its report of the result.
+
+use std::time::{Duration, Instant};
+
+use evensong_command::output::replica::{Comparison, Group, Replica, State};
+use evensong_command::{print, printable, Failure};
+use evensong_proto::cmap::Request;
+use evensong_proto::replica::CHECK_KEY;
+use evensong_proto::{Status, Value};
+
+use super::records::{lost, names, Records, POLL};
+use crate::source::local_node;
+use crate::DEGRADED;
+
+/// How long a replica that has just started may take to report that it serves.
+const START_WAIT: Duration = Duration::from_secs(2);
+
+pub fn run(name: &str, timeout: Duration) -> Result<u8, Failure> {
+    let name = name.to_owned();
+    Records::query(move |records| {
+        let starter = await_starter(records, &name, local_node()?)?;
+        request(records, &starter.group)?;
+        let (group, comparison) = await_result(records, &starter, timeout)?;
+        let (text, status) = verdict(&group, &comparison);
+        print(&format!("{}\n", printable(format!("Group {}: {text}", group.group))));
+        Ok(status)
+    })
+}
+
+fn await_starter(records: &Records, name: &str, node: u32) -> Result<Replica, Failure> {
+    let began = Instant::now();
+    loop {
+        let group = records.get(name)?;
+        let mut local = group.replicas.iter().filter(|replica| replica.node == node);
+        if let Some(starter) = local.find(|replica| can_start(replica)) {
+            require_digests(&group)?;
+            return Ok(starter.clone());
+        }
+        if began.elapsed() >= START_WAIT {
+            return Err(no_starter(&group));
+        }
+        std::thread::sleep(POLL);
+    }
+}
+
+fn can_start(replica: &Replica) -> bool {
+    matches!(replica.state, State::Serving | State::Behind) && replica.digest.is_some()
+}
+
+fn no_starter(group: &Group) -> Failure {
+    let others = names(group.replicas.iter().filter(|replica| can_start(replica)));
+    let mut remedy = format!("run this command on one of {others}");
+    if others.is_empty() {
+        remedy = "check evensong replica status".to_owned();
+    }
+    Failure::new(format!("No replica of the group {} serves on this node and reports to it: {remedy}", group.group))
+}
+
+fn require_digests(group: &Group) -> Result<(), Failure> {
+    let running = group.replicas.iter().filter(|replica| replica.state.is_running());
+    let lacking =
+        running.filter(|replica| replica.digest == Some(false) && replica.role.as_deref() != Some("follower"));
+    let lacking = names(lacking);
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    let name = &group.group;
+    Err(Failure::new(format!("Cannot compare the group {name}: its program on {lacking} has no digest callback")))
+}
+
+/// Only a change of the key reaches the replicas, so the key is absent before and after.
+fn request(records: &Records, group: &str) -> Result<(), Failure> {
+    let delete = || match records.config.session().ask(Request::Delete { key: CHECK_KEY.to_owned() }) {
+        Ok(_) | Err(Status::NotExist) => Ok(()),
+        Err(error) => Err(lost(error)),
+    };
+    delete()?;
+    records.config.set(CHECK_KEY, Value::text(group)).map_err(lost)?;
+    delete()
+}
+
+fn await_result(records: &Records, starter: &Replica, timeout: Duration) -> Result<(Group, Comparison), Failure> {
+    let began = Instant::now();
+    let name = &starter.group;
+    let ended = |reason: &str| Failure::new(format!("The local replica of the group {name} has ended: {reason}"));
+    while began.elapsed() < timeout {
+        std::thread::sleep(POLL);
+        let group = records.get(name)?;
+        let is_starter = |replica: &&Replica| (replica.node, replica.pid) == (starter.node, starter.pid);
+        let own = group.replicas.iter().find(is_starter).cloned();
+        if let Some(comparison) = own.as_ref().and_then(|own| own.comparison.clone()) {
+            if is_later(&comparison, starter) {
+                return Ok((group, comparison));
+            }
+        }
+        match own {
+            Some(own) if own.state.is_running() => {}
+            Some(Replica { reason: Some(reason), .. }) => return Err(ended(&reason)),
+            _ => return Err(ended("check evensong status, and the program's log")),
+        }
+    }
+    let remedy = "check evensong replica status, or raise --timeout for a large state";
+    Err(Failure::new(format!("The replicas of the group {name} have not finished the comparison: {remedy}")))
+}
+
+/// Whether the comparison covers all that the replica was known to have applied before the request.
+fn is_later(comparison: &Comparison, before: &Replica) -> bool {
+    let count = before.comparison.as_ref().map_or(0, |earlier| earlier.count);
+    comparison.count > count
+        && (Some(comparison.history), Some(comparison.position)) >= (before.history, before.position)
+}
+
+/// The result in words, and the exit status.
+fn verdict(group: &Group, comparison: &Comparison) -> (String, u8) {
+    let Comparison { position, agreeing, differing, .. } = comparison;
+    let title = |node: &u32| match group.replicas.iter().find(|replica| replica.node == *node) {
+        Some(replica) => replica.name.clone(),
+        None => format!("node {node}"),
+    };
+    let differing = Vec::from_iter(differing.iter().map(title)).join(", ");
+    if differing.is_empty() {
+        return (format!("the states are equal at position {position}. Compared replicas: {agreeing}"), 0);
+    }
+    if comparison.majority {
+        let text = format!("the state on {differing} differs from that of {agreeing} replicas at position {position}");
+        return (format!("{text}. A replica that differs from the majority stops, and keeps its files"), DEGRADED);
+    }
+    (format!("the states differ at position {position}, and none has a majority. Check {differing}"), DEGRADED)
+}
