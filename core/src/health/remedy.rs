@@ -168,8 +168,8 @@ remedies! {
          `evensong replica restore` with a backup",
     RetireGroup { name } => "If the group is no longer needed, run `evensong replica retire {name}`",
     CorrectDivergence =>
-        "Correct the program so that it applies updates deterministically. Then stop the replicas with a wrong state, \
-         rename their directories, and start them again",
+        "Correct the program so that it applies updates deterministically. Then restart the replicas with a wrong \
+         state. If directories differ without a majority, run `evensong replica recover` on the right one instead",
     RestoreDurableVoters => "Bring nodes back online. Changing the votes does not help the durable groups below",
 
     // The sandbox.

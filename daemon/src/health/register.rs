@@ -79,7 +79,8 @@ impl Register {
             return;
         }
         if let Some(before) = before {
-            if report.voters.is_empty() {
+            let is_loading = before.report.is_protected && !report.is_protected && report.activity != Activity::Serving;
+            if is_loading || report.expected.is_empty() {
                 report.voters.clone_from(&before.report.voters);
                 report.expected.clone_from(&before.report.expected);
                 report.is_protected = before.report.is_protected;

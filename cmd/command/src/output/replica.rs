@@ -71,7 +71,7 @@ pub struct Replica {
     pub sync_us: Option<u64>,
     /// The version that its program declares.
     pub program_version: Option<u32>,
-    /// Whether its program computes a digest of the state.
+    /// False if its program had no digest of the state when it was last asked for one.
     pub digest: Option<bool>,
     /// The latest comparison of digests that it has finished.
     pub comparison: Option<Comparison>,

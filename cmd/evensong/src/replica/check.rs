@@ -21,7 +21,7 @@ pub fn run(name: &str, timeout: Duration) -> Result<u8, Failure> {
         let starter = await_starter(records, &name, local_node()?)?;
         request(records, &starter.group)?;
         let (group, comparison) = await_result(records, &starter, timeout)?;
-        let (text, status) = verdict(&group, &comparison);
+        let (text, status) = verdict(&group, &comparison)?;
         print(&format!("{}\n", printable(format!("Group {}: {text}", group.group))));
         Ok(status)
     })
@@ -33,7 +33,6 @@ fn await_starter(records: &Records, name: &str, node: u32) -> Result<Replica, Fa
         let group = records.get(name)?;
         let mut local = group.replicas.iter().filter(|replica| replica.node == node);
         if let Some(starter) = local.find(|replica| can_start(replica)) {
-            require_digests(&group)?;
             return Ok(starter.clone());
         }
         if began.elapsed() >= START_WAIT {
@@ -54,18 +53,6 @@ fn no_starter(group: &Group) -> Failure {
         remedy = "check evensong replica status".to_owned();
     }
     Failure::new(format!("No replica of the group {} serves on this node and reports to it: {remedy}", group.group))
-}
-
-fn require_digests(group: &Group) -> Result<(), Failure> {
-    let running = group.replicas.iter().filter(|replica| replica.state.is_running());
-    let lacking =
-        running.filter(|replica| replica.digest == Some(false) && replica.role.as_deref() != Some("follower"));
-    let lacking = names(lacking);
-    if lacking.is_empty() {
-        return Ok(());
-    }
-    let name = &group.group;
-    Err(Failure::new(format!("Cannot compare the group {name}: its program on {lacking} has no digest callback")))
 }
 
 /// Only a change of the key reaches the replicas, so the key is absent before and after.
@@ -111,19 +98,38 @@ fn is_later(comparison: &Comparison, before: &Replica) -> bool {
 }
 
 /// The result in words, and the exit status.
-fn verdict(group: &Group, comparison: &Comparison) -> (String, u8) {
+fn verdict(group: &Group, comparison: &Comparison) -> Result<(String, u8), Failure> {
     let Comparison { position, agreeing, differing, .. } = comparison;
+    if differing.is_empty() {
+        require_all_digests(group, *agreeing)?;
+        return Ok((format!("the states are equal at position {position}. Compared replicas: {agreeing}"), 0));
+    }
     let title = |node: &u32| match group.replicas.iter().find(|replica| replica.node == *node) {
         Some(replica) => replica.name.clone(),
         None => format!("node {node}"),
     };
     let differing = Vec::from_iter(differing.iter().map(title)).join(", ");
-    if differing.is_empty() {
-        return (format!("the states are equal at position {position}. Compared replicas: {agreeing}"), 0);
-    }
     if comparison.majority {
         let text = format!("the state on {differing} differs from that of {agreeing} replicas at position {position}");
-        return (format!("{text}. A replica that differs from the majority stops, and keeps its files"), DEGRADED);
+        return Ok((format!("{text}. A replica that differs from the majority stops, and keeps its files"), DEGRADED));
     }
-    (format!("the states differ at position {position}, and none has a majority. Check {differing}"), DEGRADED)
+    Ok((format!("the states on {differing} differ at position {position}, and none has a majority"), DEGRADED))
+}
+
+/// A comparison that leaves out a running replica must not pass as a success.
+fn require_all_digests(group: &Group, compared: u64) -> Result<(), Failure> {
+    let name = &group.group;
+    if compared == 0 {
+        let remedy = "add a digest callback, or in Rust the method for the digest";
+        return Err(Failure::new(format!("Cannot compare the group {name}: its program has no digest; {remedy}")));
+    }
+    let running = group.replicas.iter().filter(|replica| replica.state.is_running());
+    let expected = running.filter(|replica| replica.role.as_deref() != Some("follower")).count() as u64;
+    if compared < expected {
+        return Err(Failure::new(format!(
+            "Only {compared} of the {expected} replicas of the group {name} have sent a digest, and those are equal. The \
+             others have no digest, are of release 0.7.0, or are too slow: check evensong replica status"
+        )));
+    }
+    Ok(())
 }

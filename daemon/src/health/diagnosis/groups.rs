@@ -183,7 +183,8 @@ fn authority(report: &Report) -> impl Ord {
     let applied = report.measurements.map(|measurements| measurements.applied);
     // A replica that has stopped may belong to another history.
     let has_failed = report.activity == Activity::Stopped;
-    (!report.voters.is_empty(), report.activity == Activity::Serving, report.has_directory(), !has_failed, applied)
+    let is_serving = report.activity == Activity::Serving;
+    (!report.expected.is_empty(), is_serving, report.is_protected, report.has_directory(), !has_failed, applied)
 }
 
 impl<'a> Seat<'a> {

@@ -88,7 +88,7 @@ pub struct Report {
     pub program_version: u32,
     /// The version of the group.
     pub group_version: u32,
-    /// Whether its program computes a digest of the state.
+    /// False if its program had no digest of the state when it was last asked for one.
     pub has_digest: bool,
     /// Whether the digests differ, and none has a majority.
     pub is_diverged: bool,

@@ -4,6 +4,7 @@
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
+use super::gauges::Gauges;
 use crate::replica::disk::{Home, JobRunner, LogWriter};
 use crate::replica::model::work::{Batch, Done, Job};
 use crate::replica::public::Spawn;
@@ -19,18 +21,21 @@ use crate::{Error, Result};
 
 /// How often the log's thread checks that the directory is still there.
 const VERIFY_PERIOD: Duration = Duration::from_secs(1);
+/// How often the other thread measures the directory, if that has changed.
+const MEASURE_PERIOD: Duration = Duration::from_secs(2);
 
 pub struct DiskThreads {
     batches: mpsc::Sender<Batch>,
     jobs: mpsc::Sender<Job>,
     results: mpsc::Receiver<io::Result<Done>>,
     wakeup: Arc<EventFd>,
+    gauges: Arc<Gauges>,
     /// This field is dropped last, when the threads have seen their channels close.
     _threads: Joiner,
 }
 
 impl DiskThreads {
-    pub fn start(home: Home, writer: LogWriter, spawn: Spawn) -> Result<DiskThreads> {
+    pub fn start(path: &Path, home: Home, writer: LogWriter, spawn: Spawn) -> Result<DiskThreads> {
         let refused = |error: io::Error| Error::Refused(format!("cannot start a thread: {error}"));
         let wakeup = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK);
         let wakeup = Arc::new(wakeup.map_err(|error| Error::Refused(format!("cannot create an eventfd: {error}")))?);
@@ -39,14 +44,19 @@ impl DiskThreads {
         let (batches, batch_queue) = mpsc::channel::<Batch>();
         let (jobs, job_queue) = mpsc::channel::<Job>();
 
-        let reporter = Reporter { sender, wakeup: Arc::clone(&wakeup) };
+        let gauges = Arc::new(Gauges::new(path));
+        let reporter = Reporter { sender, wakeup: Arc::clone(&wakeup), gauges: Arc::clone(&gauges) };
         let log_reporter = reporter.clone();
         let append = move || log_reporter.run(|| append_batches(writer, &batch_queue, &log_reporter));
         threads.handles.push(spawn("replica-log", Box::new(append)).map_err(refused)?);
         let is_stopped = Arc::clone(&threads.is_stopped);
         let work = move || reporter.run(|| perform_jobs(JobRunner::new(home), &job_queue, &is_stopped, &reporter));
         threads.handles.push(spawn("replica-files", Box::new(work)).map_err(refused)?);
-        Ok(DiskThreads { batches, jobs, results, wakeup, _threads: threads })
+        Ok(DiskThreads { batches, jobs, results, wakeup, gauges, _threads: threads })
+    }
+
+    pub fn gauges(&self) -> Arc<Gauges> {
+        Arc::clone(&self.gauges)
     }
 
     pub fn append(&self, batch: Batch) {
@@ -86,6 +96,7 @@ impl AsFd for DiskThreads {
 struct Reporter {
     sender: mpsc::Sender<io::Result<Done>>,
     wakeup: Arc<EventFd>,
+    gauges: Arc<Gauges>,
 }
 
 impl Reporter {
@@ -116,7 +127,11 @@ fn append_batches(mut writer: LogWriter, queue: &mpsc::Receiver<Batch>, reporter
             verified_at = Instant::now();
         }
         match queue.recv_timeout(VERIFY_PERIOD) {
-            Ok(batch) => reporter.send(Ok(Done::Synced { obsolete: writer.append(&batch)? })),
+            Ok(batch) => {
+                let began = Instant::now();
+                reporter.send(Ok(Done::Synced { obsolete: writer.append(&batch)? }));
+                reporter.gauges.note_sync(began.elapsed());
+            }
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return writer.sync_mark_file(),
         }
@@ -129,12 +144,24 @@ fn perform_jobs(
     is_stopped: &AtomicBool,
     reporter: &Reporter,
 ) -> io::Result<()> {
-    for job in queue {
+    reporter.gauges.measure_size();
+    let mut measured_at = Instant::now();
+    loop {
+        if measured_at.elapsed() >= MEASURE_PERIOD {
+            reporter.gauges.measure_size();
+            measured_at = Instant::now();
+        }
+        let job = match queue.recv_timeout(MEASURE_PERIOD) {
+            Ok(job) => job,
+            Err(RecvTimeoutError::Timeout) => continue,
+            Err(RecvTimeoutError::Disconnected) => break,
+        };
         // The next start removes the files that the remaining jobs would have finished or removed.
         if is_stopped.load(Ordering::Relaxed) {
             break;
         }
         reporter.send(Ok(runner.perform(job)));
+        reporter.gauges.note_change();
     }
     Ok(())
 }

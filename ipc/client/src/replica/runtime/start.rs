@@ -57,6 +57,7 @@ impl Start {
         let has_details = options.has_details;
         let observer = options.observer.take();
         let spawn = options.spawn;
+        let path = options.directory.clone().unwrap_or_default();
         let mut protocol = Protocol::new(group.member(), seed, clock.unwrap_or(0), options);
         protocol.set_quorate(surroundings.is_quorate()?);
         protocol.set_nodes(0, surroundings.listed());
@@ -65,7 +66,7 @@ impl Start {
         let mut threads = None;
         let mut files = None;
         if let Some(Opened { contents, writer, .. }) = directory {
-            threads = Some(DiskThreads::start(contents.home().clone(), writer, spawn)?);
+            threads = Some(DiskThreads::start(&path, contents.home().clone(), writer, spawn)?);
             files = Some(contents);
         }
         let worker = Worker::new(Arc::clone(&shared), protocol, group, surroundings, threads, spawn);

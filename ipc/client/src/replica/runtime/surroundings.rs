@@ -1,11 +1,18 @@
-//! The information that a replica needs from its daemon besides the group: the quorum state and the size of the
-//! cluster.
+//! The information that a replica needs from its daemon besides the group: the quorum state, the size of the
+//! cluster, and an operator's requests to compare the digests.
 
 use std::collections::BTreeSet;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use evensong_proto::replica::{CHECK_KEY, GROUP_PREFIX};
+use evensong_proto::text::printable;
+
 use super::announcer::Announcer;
+use super::assessment::Assessment;
+use super::gauges::Gauges;
+use super::reporter::Reporter;
 use crate::replica::public::Spawn;
 use crate::{Change, Daemon, Error, Group, Map, Quorum, Result, Value, Watch};
 
@@ -35,6 +42,8 @@ pub struct Surroundings {
     refresh_at: Option<Instant>,
     /// The error of the last attempt to read it, and whether the attempt before that has failed too.
     failure: Option<(Error, bool)>,
+    /// Whether an operator has asked for a comparison that the replica has yet to start.
+    is_check_requested: bool,
 }
 
 impl Surroundings {
@@ -45,7 +54,7 @@ impl Surroundings {
         let configuration = Map::configuration(daemon)?;
         let is_quorate = daemon.first(&mut quorum)?.quorate;
         let reloads = configuration.watch("config.")?;
-        let group_name = format!("replica:{name}");
+        let group_name = format!("{GROUP_PREFIX}{name}");
         let size = read_size(&configuration)?;
         let group = Group::connect(daemon, group_name.as_bytes())?;
         let daemon = daemon.clone().with_timeout(REFRESH_TIMEOUT);
@@ -59,6 +68,7 @@ impl Surroundings {
             ring_nodes: 0,
             refresh_at: None,
             failure: None,
+            is_check_requested: false,
         };
         Ok((surroundings, group))
     }
@@ -66,6 +76,16 @@ impl Surroundings {
     /// An announcer for this replica, whose thread `spawn` starts.
     pub fn announcer(&self, spawn: Spawn) -> Announcer {
         Announcer::new(&self.daemon, &self.group_name, spawn)
+    }
+
+    /// A reporter for this replica, whose thread `spawn` starts. `gauges` are those of its directory.
+    pub fn reporter(&self, gauges: Option<Arc<Gauges>>, spawn: Spawn) -> Reporter {
+        Reporter::new(&self.daemon, Assessment::new(&self.group_name, gauges), spawn)
+    }
+
+    /// Whether `refresh` has seen a request to compare the digests since the last call.
+    pub fn take_check_request(&mut self) -> bool {
+        std::mem::take(&mut self.is_check_requested)
     }
 
     /// Becomes readable when there may be a new quorum state.
@@ -101,8 +121,12 @@ impl Surroundings {
 
     /// Rereads the size if a reload or `invalidate` calls for it. Returns whether it was read.
     pub fn refresh(&mut self, now: Instant) -> Result<bool> {
-        while self.reloads.try_recv()?.is_some() {
-            self.refresh_at.get_or_insert(now);
+        while let Some(change) = self.reloads.try_recv()? {
+            if change.key != CHECK_KEY {
+                self.refresh_at.get_or_insert(now);
+            } else if change.new == Some(Value::Text(printable(&self.group_name))) {
+                self.is_check_requested = true;
+            }
         }
         let is_due = self.refresh_at.is_some_and(|at| at <= now);
         if !is_due {

@@ -17,12 +17,13 @@ use nix::poll::{poll, PollFd, PollFlags};
 use super::announcer::Announcer;
 use super::blocks::Blocks;
 use super::disk_threads::DiskThreads;
+use super::reporter::Reporter;
 use super::shared::{Caller, Load, Progress, Shared};
 use super::surroundings::Surroundings;
 use crate::replica::disk::Contents;
 use crate::replica::model::current::{Outcome, PANICKED};
 use crate::replica::protocol::{Call, Protocol, Urgency};
-use crate::replica::public::{Spawn, StateMachine};
+use crate::replica::public::{Figures, Spawn, StateMachine};
 use crate::{event, Error, Event, Group, Result};
 
 /// The maximum number of events, and of message bytes, that the thread receives before it acknowledges and applies
@@ -44,6 +45,7 @@ pub struct Worker<S: StateMachine> {
     /// `None` without a directory.
     disk: Option<DiskThreads>,
     announcer: Announcer,
+    reporter: Reporter,
     /// Whether the daemon has sent a transitional configuration. One that can do so sends it before the first ring.
     has_seen_transitional: bool,
     /// Whether the daemon has refused the last message.
@@ -181,6 +183,7 @@ impl<S: StateMachine> Worker<S> {
     ) -> Worker<S> {
         Worker {
             announcer: surroundings.announcer(spawn),
+            reporter: surroundings.reporter(disk.as_ref().map(DiskThreads::gauges), spawn),
             shared,
             protocol,
             group,
@@ -203,6 +206,10 @@ impl<S: StateMachine> Worker<S> {
         self.group.sender.shut_down();
         if error == PANICKED {
             self.shared.note_panic();
+        }
+        // A replica that its program has closed has not failed.
+        if self.shared.check_open().is_ok() {
+            self.reporter.report_failure(&error, self.figures(), self.shared.status().remarks);
         }
         self.shared.close(error.clone());
         // This takes the last requests, and returns the first error with which the replica was closed.
@@ -229,6 +236,7 @@ impl<S: StateMachine> Worker<S> {
     }
 
     fn load_and_join(&mut self, files: Contents) -> Result<()> {
+        self.reporter.report(&self.shared.status(), self.figures(), Instant::now());
         let recovered = files.replay(&mut self.shared.current.lock())?;
         self.protocol.recover(recovered, Instant::now());
         self.shared.check_open()?;
@@ -274,12 +282,27 @@ impl<S: StateMachine> Worker<S> {
         self.ticked = now;
         self.protocol.expire(now);
         self.report_failures();
-        self.announcer.announce(&self.shared.status(), now);
+        let status = self.shared.status();
+        self.announcer.announce(&status, now);
+        self.reporter.report(&status, self.figures(), now);
         let is_refreshed = self.surroundings.refresh(now)?;
         if is_refreshed {
             self.protocol.set_nodes(self.surroundings.nodes(), self.surroundings.listed());
         }
+        if self.surroundings.take_check_request() {
+            self.protocol.request_comparison();
+        }
         Ok(())
+    }
+
+    fn figures(&self) -> Figures {
+        let mut figures = self.protocol.figures();
+        // Without a nodelist, nodes that have never taken part count too, but have no ids. A list without them would
+        // make the group seem safer than it is.
+        if self.surroundings.listed().is_empty() && (figures.voters.len() as u64) < self.surroundings.nodes() {
+            figures.voters.clear();
+        }
+        figures
     }
 
     /// Waits for an event, a result of the disk, the `wakeup`, or a tick. Returns whether `wakeup` is readable.
