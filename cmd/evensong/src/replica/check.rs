@@ -14,6 +14,8 @@ use crate::DEGRADED;
 
 /// How long a replica that has just started may take to report that it serves.
 const START_WAIT: Duration = Duration::from_secs(2);
+/// How long the reports of the other nodes may take.
+const OTHERS_WAIT: Duration = Duration::from_secs(7);
 
 pub fn run(name: &str, timeout: Duration) -> Result<u8, Failure> {
     let name = name.to_owned();
@@ -21,7 +23,7 @@ pub fn run(name: &str, timeout: Duration) -> Result<u8, Failure> {
         let starter = await_starter(records, &name, local_node()?)?;
         request(records, &starter.group)?;
         let (group, comparison) = await_result(records, &starter, timeout)?;
-        let (text, status) = verdict(&group, &comparison)?;
+        let (text, status) = verdict(&group, &starter, &comparison)?;
         print(&format!("{}\n", printable(format!("Group {}: {text}", group.group))));
         Ok(status)
     })
@@ -83,28 +85,52 @@ fn await_result(records: &Records, starter: &Replica, timeout: Duration) -> Resu
         match own {
             Some(own) if own.state.is_running() => {}
             Some(Replica { reason: Some(reason), .. }) => return Err(ended(&reason)),
-            _ => return Err(ended("check evensong status, and the program's log")),
+            _ => {
+                let result = await_overruling(records, starter)?;
+                return result.ok_or_else(|| ended("check evensong status, and the program's log"));
+            }
         }
     }
     let remedy = "check evensong replica status, or raise --timeout for a large state";
     Err(Failure::new(format!("The replicas of the group {name} have not finished the comparison: {remedy}")))
 }
 
-/// Whether the comparison covers all that the replica was known to have applied before the request.
+/// A replica without a directory leaves no report when it stops. If it has differed, the others report that.
+fn await_overruling(records: &Records, starter: &Replica) -> Result<Option<(Group, Comparison)>, Failure> {
+    let overrules = |comparison: &&Comparison| {
+        comparison.majority && comparison.differing.contains(&starter.node) && covers(comparison, starter)
+    };
+    let began = Instant::now();
+    while began.elapsed() < OTHERS_WAIT {
+        let Some(group) = records.find(&starter.group)? else { break };
+        let mut comparisons = group.replicas.iter().filter_map(|replica| replica.comparison.as_ref());
+        if let Some(comparison) = comparisons.find(overrules).cloned() {
+            return Ok(Some((group, comparison)));
+        }
+        std::thread::sleep(POLL);
+    }
+    Ok(None)
+}
+
+/// Whether the replica has finished the comparison after the request.
 fn is_later(comparison: &Comparison, before: &Replica) -> bool {
     let count = before.comparison.as_ref().map_or(0, |earlier| earlier.count);
-    comparison.count > count
-        && (Some(comparison.history), Some(comparison.position)) >= (before.history, before.position)
+    comparison.count > count && covers(comparison, before)
+}
+
+/// Whether the comparison covers all that the replica was known to have applied before the request.
+fn covers(comparison: &Comparison, before: &Replica) -> bool {
+    (Some(comparison.history), Some(comparison.position)) >= (before.history, before.position)
 }
 
 /// The result in words, and the exit status.
-fn verdict(group: &Group, comparison: &Comparison) -> Result<(String, u8), Failure> {
+fn verdict(group: &Group, starter: &Replica, comparison: &Comparison) -> Result<(String, u8), Failure> {
     let Comparison { position, agreeing, differing, .. } = comparison;
     if differing.is_empty() {
         require_all_digests(group, *agreeing)?;
         return Ok((format!("the states are equal at position {position}. Compared replicas: {agreeing}"), 0));
     }
-    let title = |node: &u32| match group.replicas.iter().find(|replica| replica.node == *node) {
+    let title = |node: &u32| match group.replicas.iter().chain([starter]).find(|replica| replica.node == *node) {
         Some(replica) => replica.name.clone(),
         None => format!("node {node}"),
     };
