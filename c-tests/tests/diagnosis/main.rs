@@ -1,12 +1,13 @@
 //! `evensong status`, `evensong history` and `corosync-cfgtool -R` name the faulty node and the cause.
 //!
 //! The main test injects each fault of the table in `faults.rs` into a cluster of its own, checks the diagnosis on
-//! every node, and repairs the fault as advised. The cases in `quorum.rs`, `changes.rs`, `waits.rs` and `replicas.rs`
-//! follow the advice for longer stories. `remedies.rs` lists all advice with its tests.
+//! every node, and repairs the fault as advised. The cases in `quorum.rs`, `changes.rs`, `waits.rs`, `replicas.rs` and
+//! `groups.rs` follow the advice for longer stories. `remedies.rs` lists all advice with its tests.
 
 mod case;
 mod changes;
 mod faults;
+mod groups;
 mod history;
 mod members;
 mod quorum;
@@ -108,7 +109,7 @@ fn run_each<Row: Sync>(rows: Vec<&Row>, name: fn(&Row) -> &'static str, run: fn(
 }
 
 fn run_cases(tier: Tier) {
-    let cases = [waits::CASES, quorum::CASES, changes::CASES, replicas::CASES].into_iter().flatten();
+    let cases = [waits::CASES, quorum::CASES, changes::CASES, replicas::CASES, groups::CASES].into_iter().flatten();
     run_each(cases.filter(|case| case.tier == tier).collect(), |case| case.name, Case::run);
 }
 

@@ -13,7 +13,7 @@ use evensong_core::health::Remedy;
 
 use self::Test::{By, Elsewhere, InCore, InDiagnosis, NotInStatus};
 use crate::faults::{FAULTS, SLOW_FAULTS};
-use crate::{changes, quorum, replicas, waits};
+use crate::{changes, groups, quorum, replicas, waits};
 
 enum Test {
     /// The row or case with this name follows the remedy.
@@ -131,6 +131,11 @@ static REMEDIES: &[(&str, Test)] = &[
     ("No action is needed if it catches up", By("client hangs")),
     ("Look for a program that leaks connections", By("too many clients")),
     ("start or repair the replicas that the group needs", By("replica waits for a node")),
+    ("start the program where it does not run", By("durable group stops and is retired")),
+    ("If the group is no longer needed", By("durable group stops and is retired")),
+    ("Only if a majority is gone for good", By("durable group lacks its majority")),
+    ("Changing the votes does not help", By("durable group lacks its majority")),
+    ("applies updates deterministically", By("states in memory differ")),
     ("Run evensong status there", InDiagnosis),
 
     // A ring that waits.
@@ -200,8 +205,10 @@ fn assert_quotes(directory: &str, file: &str, words: &str) {
 #[test]
 fn every_listed_test_exists() {
     let faults = FAULTS.iter().chain(SLOW_FAULTS).map(|fault| fault.name);
-    let cases =
-        [quorum::CASES, changes::CASES, waits::CASES, replicas::CASES].into_iter().flatten().map(|case| case.name);
+    let cases = [quorum::CASES, changes::CASES, waits::CASES, replicas::CASES, groups::CASES]
+        .into_iter()
+        .flatten()
+        .map(|case| case.name);
     let names: Vec<&str> = faults.chain(cases).collect();
     for (words, test) in REMEDIES {
         match test {
