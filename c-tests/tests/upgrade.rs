@@ -522,6 +522,44 @@ fn old_c_replicas_run_on_the_current_library() {
     }
 }
 
+/// Node 1 has the release's daemon, which takes no reports, and node 2 has the release's replica, which sends none.
+#[test]
+#[ignore = "needs a release: make test-upgrade"]
+fn replicas_without_reports_are_not_missed() {
+    let Some(lab) = Lab::new(3) else { return };
+    lab.configure(config());
+    for (number, daemon) in (1..).zip([Release, Current, Current]) {
+        start(&lab, number, daemon);
+    }
+    lab.wait_for_ring(&[1, 2, 3]);
+    let mut tables = [(1, Current), (2, Release), (3, Current)].map(|(node, build)| {
+        let mut table = lab.node(node).client(replica_program(build, "examples/table.c"));
+        if matches!(build, Current) {
+            table = table.arg("/run/table");
+        }
+        table.env("LD_LIBRARY_PATH", build.usr().join("lib")).timeout(Duration::from_secs(600)).spawn()
+    });
+    assert!(tables.iter_mut().all(|table| table.line().is_some()));
+    let evensong = |node: usize, build: Build, line: &str| {
+        lab.node(node).program(build.usr().join("bin/evensong")).args(line.split(' ')).run()
+    };
+    lab.wait_until("a report", || evensong(2, Current, "replica status").stdout.contains("serving"));
+
+    // This lasts longer than a replica may lack an update.
+    for step in 0..12 {
+        tables[2].say(&format!("key{step} 1"));
+        assert_eq!(tables[2].line().as_deref(), Some("added"));
+        std::thread::sleep(Duration::from_millis(500));
+    }
+    let listed = evensong(2, Current, "replica status");
+    let text = &listed.expect_success().stdout;
+    assert!(text.matches("unreported").count() == 2 && text.contains("not yet protected"), "{text}");
+    for (node, build) in [(1, Release), (2, Current), (3, Current)] {
+        let status = evensong(node, build, "status").stdout;
+        assert!(status.starts_with("Cluster") && !status.contains("! Group"), "{status}");
+    }
+}
+
 /// The table of the release runs on the release's library, and the current one has a directory.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
