@@ -1,5 +1,5 @@
-//! `evensong replica status`, `check` and `retire`, and what `evensong status` and the metrics say about whole groups of
-//! replicas.
+//! `evensong replica status`, `check` and `retire`, and what `evensong status` and the metrics say about whole groups
+//! of replicas.
 
 use std::cell::RefCell;
 use std::io;

@@ -162,7 +162,8 @@ remedies! {
     // Replicas.
     RepairReplicas => "Repair any problem above first. Then start or repair the replicas that the group needs",
     RestartReplicas { name } =>
-        "Repair the cause, and start the program where it does not run; `evensong replica status {name}` has the details",
+        "Repair the cause, and start the program where it does not run; `evensong replica status {name}` has the \
+         details",
     RecoverGroup =>
         "Only if a majority is gone for good, run `evensong replica recover` on the surviving directories, or \
          `evensong replica restore` with a backup",

@@ -78,7 +78,8 @@ mod tests {
             let mut text = br#"{"ring":8,"version":"1","settings":{"a":"b"},"reload":{"request":[8,1],"error":"x"},
                 "findings":[{"kind":"link_down","link":1,"peers":[3],"figure":9}],
                 "replicas":{"named":[{"group":"g","pid":7,"conditions":{"waiting":"x"}}],"unnamed":1},
-                "roster":{"retired":{"h":1},"reports":["group=g\tdir=/d\tvoters=1,2\texpected=1,3\tbehind=2,9"]}}"#.to_vec();
+                "roster":{"retired":{"h":1},
+                "reports":["group=g\tdir=/d\tvoters=1,2\texpected=1,3\tbehind=2,9"]}}"#.to_vec();
             text.retain(|byte| !byte.is_ascii_whitespace());
             text.insert(at, byte);
             super::run(&text);

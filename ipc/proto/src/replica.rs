@@ -22,8 +22,8 @@ pub const GROUP_PREFIX: &str = "replica:";
 pub const GROUP_MAX: usize = 4 * 128;
 /// A `Set` of this key of the statistics map retires the group whose printable name is the value.
 pub const RETIRE_KEY: &str = "stats.replica.retire";
-/// Setting this key of the configuration map to the printable name of a group makes its local replicas start a comparison
-/// of digests. Each replica watches the keys with this prefix anyway, to notice reloads.
+/// Setting this key of the configuration map to the printable name of a group makes its local replicas start a
+/// comparison of digests. Each replica watches the keys with this prefix anyway, to notice reloads.
 pub const CHECK_KEY: &str = "config.replica_check";
 
 /// The key that takes a notice. It cannot be read.

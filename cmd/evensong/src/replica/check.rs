@@ -153,8 +153,8 @@ fn require_all_digests(group: &Group, compared: u64) -> Result<(), Failure> {
     let expected = running.filter(|replica| replica.role.as_deref() != Some("follower")).count() as u64;
     if compared < expected {
         return Err(Failure::new(format!(
-            "Only {compared} of the {expected} replicas of the group {name} have sent a digest, and those are equal. The \
-             others have no digest, are of release 0.7.0, or are too slow: check evensong replica status"
+            "Only {compared} of the {expected} replicas of the group {name} have sent a digest, and those are equal. \
+             The others have no digest, are of release 0.7.0, or are too slow: check evensong replica status"
         )));
     }
     Ok(())

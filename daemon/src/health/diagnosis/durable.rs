@@ -176,8 +176,8 @@ mod tests {
 
     const VOTER: &str = "is=serving\tdir=/d\tprotected=1\tvoters=1,2,3\texpected=1,2,3";
 
-    /// The text of the problem, if the nodes from 1 on send reports with these fields. An empty text stands for a member
-    /// of the cpg group that sends none.
+    /// The text of the problem, if the nodes from 1 on send reports with these fields. An empty text stands for a
+    /// member of the cpg group that sends none.
     fn problem_with(fields: &[&str]) -> Option<String> {
         let mut summaries = vec![Summary::default(); fields.len()];
         for (summary, fields) in summaries.iter_mut().zip(fields) {

@@ -1,7 +1,7 @@
 //! Combines the members' reports into one picture of each group of replicas.
 //!
-//! A member of the cpg group need not have a report: it or its daemon may be of release 0.7.0, or its node may have more
-//! reports than fit into a summary. Such a replica counts as working, unless the others say that it is behind.
+//! A member of the cpg group need not have a report: it or its daemon may be of release 0.7.0, or its node may have
+//! more reports than fit into a summary. Such a replica counts as working, unless the others say that it is behind.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,8 +88,8 @@ impl<'a> Group<'a> {
         group
     }
 
-    /// Adds the `members` of the cpg group that have no report. They replace an ended replica of their node, but not the
-    /// failure of one: a tool that joins there must not hide that.
+    /// Adds the `members` of the cpg group that have no report. They replace an ended replica of their node, but not
+    /// the failure of one: a tool that joins there must not hide that.
     fn add_unreported(&mut self, members: &[(u32, u32)]) {
         // A replica may lose the connection for its reports, and go on working.
         let seats = self.seats.iter().filter(|seat| seat.state != State::Missing);

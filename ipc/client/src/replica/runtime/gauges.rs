@@ -1,5 +1,5 @@
-//! The measurements of a replica's directory. The disk's threads take them, and the reporter's thread reads them, so that
-//! a disk that hangs does not hold up the report.
+//! The measurements of a replica's directory. The disk's threads take them, and the reporter's thread reads them, so
+//! that a disk that hangs does not hold up the report.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;

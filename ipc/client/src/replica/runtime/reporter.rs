@@ -101,8 +101,8 @@ impl Reporter {
         }
     }
 
-    /// Reports the error with which the replica has stopped. The program may exit as soon as it learns of that error, so
-    /// this waits up to `TIMEOUT` for the delivery. It does nothing if the daemon would not keep the report.
+    /// Reports the error with which the replica has stopped. The program may exit as soon as it learns of that error,
+    /// so this waits up to `TIMEOUT` for the delivery. It does nothing if the daemon would not keep the report.
     pub fn report_failure(&mut self, error: &Error, figures: Figures, remarks: Vec<Remark>) {
         if !self.courier.assessment.has_directory() {
             return;
