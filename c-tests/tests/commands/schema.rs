@@ -34,8 +34,9 @@ const COMMANDS: [(&str, &str); 21] = [
     ("status", "evensong status"),
     ("outcome", "corosync-cfgtool -H"),
 ];
-/// The definitions that no command above prints: `process` is part of others, and `cmapctl.rs` tests `change`.
-const PARTS: [&str; 2] = ["process", "change"];
+/// The definitions that no command above prints: `process` is part of others, `cmapctl.rs` tests `change`, and
+/// `replica/backups.rs` tests `inspection`.
+const PARTS: [&str; 3] = ["process", "change", "inspection"];
 
 fn run(lab: &Lab, line: &str) -> Program {
     let path = format!("{0}/bin:{0}/sbin:/usr/bin:/bin", stage::usr().display());

@@ -4,6 +4,7 @@
 pub mod cfg;
 pub mod cmap;
 pub mod history;
+pub mod inspection;
 pub mod quorum;
 pub mod record;
 pub mod replica;

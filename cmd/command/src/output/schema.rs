@@ -5,7 +5,7 @@ use schemars::transform::{RecursiveTransform, Transform};
 use schemars::{JsonSchema, Schema};
 use serde_json::{json, Value};
 
-use super::{cfg, cmap, history, quorum, replica, report, status, Group, KeyFile, Record};
+use super::{cfg, cmap, history, inspection, quorum, replica, report, status, Group, KeyFile, Record};
 
 /// The schema document, with one definition per kind of output. The definition names are a stable interface.
 /// Objects allow further fields, so that the output of a later release is valid too.
@@ -18,6 +18,7 @@ pub fn schema() -> Value {
             "report": define::<report::Report>("evensong report"),
             "history": define::<Vec<history::Event>>("evensong history"),
             "replicas": define::<replica::Groups>("evensong replica status"),
+            "inspection": define::<inspection::Inspection>("evensong replica inspect"),
             "process": define::<status::Process>("A member of a process group"),
             "keys": define::<Vec<cmap::Key>>("corosync-cmapctl"),
             "change": define::<cmap::Change>("corosync-cmapctl -t and -T: one per line"),
