@@ -1,6 +1,7 @@
 //! Tests of libevensong_replica, the C interface to replicated state and leader election. Their C programs are in
 //! `c-tests/c/replica` and `examples`.
 
+mod backups;
 mod calls;
 mod copies;
 mod damage;
