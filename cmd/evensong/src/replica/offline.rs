@@ -18,8 +18,8 @@ use self::terminal::{with_progress, Question};
 
 /// The exit status of `inspect` for damaged files.
 const DAMAGED: u8 = 3;
-const ABSENT_NODES: &str =
-    "Absent nodes must stay off, or have their directories wiped: out of reach, they could form a majority of their own.";
+const ABSENT_NODES: &str = "Absent nodes must stay off, or have their directories wiped: \
+                            out of reach, they could form a majority of their own.";
 
 #[derive(Subcommand)]
 pub enum Offline {

@@ -49,8 +49,8 @@ impl Question {
     }
 }
 
-/// Runs an operation, and shows its progress if standard error is a terminal. A signal cancels the operation, so that it
-/// removes what it has written. A second signal, or one after the operation, ends the process.
+/// Runs an operation, and shows its progress if standard error is a terminal. A signal cancels the operation, so that
+/// it removes what it has written. A second signal, or one after the operation, ends the process.
 pub fn with_progress<T>(operation: impl FnOnce(&Progress) -> io::Result<T>) -> io::Result<T> {
     let is_signalled = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {

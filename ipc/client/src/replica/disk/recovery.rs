@@ -1,4 +1,4 @@
-//! Lets the replica of a directory go on without the other nodes: appends one batch, whose charter begins a new history.
+//! Lets the replica of a directory go on without the other nodes: appends a batch whose charter begins a new history.
 //!
 //! The batch takes effect as a whole, so a power failure leaves the directory as it was, or recovered.
 
@@ -43,7 +43,7 @@ impl Recovery {
             identity::write(&*home.files, identity.owner(), home.salt)?;
         }
         home.catalog.segments().clone_from(&log.segments);
-        // The batch begins a segment, because a copy that was set aside shares its segments with the original.
+        // The batch begins a segment, because a copy that was set aside shares its segments with its parent.
         let end = End { next_serial: log.next_serial, has_mark: false, snapshot: None };
         let mut writer = LogWriter::new(&home, end, &names)?;
         let appended = writer.append(&self.batch(clock_ns));

@@ -1,8 +1,8 @@
 //! Backs up, inspects, restores and recovers the directory of a [`Replica`](crate::Replica).
 //!
-//! These are the operations of `evensong replica backup`, `inspect`, `restore` and `recover`. They need neither a daemon
-//! nor the program's state, and they stream, so their memory does not grow with the state. They keep a descriptor for
-//! each file of the directory, which is about one for each 8 MB of state.
+//! These are the operations of `evensong replica backup`, `inspect`, `restore` and `recover`. They need no daemon
+//! and no program, and they stream, so their memory does not grow with the state. They keep a descriptor for each
+//! file of the directory, which is about one for each 8 MB of state.
 //!
 //! An error has the kind [`InvalidData`](io::ErrorKind::InvalidData) for damaged files,
 //! [`AlreadyExists`](io::ErrorKind::AlreadyExists) if a file would be overwritten, and
@@ -123,9 +123,9 @@ impl fmt::Debug for Restore {
 /// Lets one stopped replica go on alone, when a majority of the nodes is gone for good.
 ///
 /// Recover only the survivor with the greatest [`Summary::rank`]. It keeps every entry of its log, and starts a new
-/// history, even without quorum. Updates that only other nodes have are lost. Other replicas count once they have caught
-/// up, and one that has such updates stops and keeps its files. Absent nodes must stay off or be wiped, because out of
-/// reach they could form a majority of their own.
+/// history, even without quorum. Updates that only other nodes have are lost. Other replicas count once they have
+/// caught up, and one that has such updates stops and keeps its files. Absent nodes must stay off or be wiped, because
+/// out of reach they could form a majority of their own.
 pub struct Recovery(disk::Recovery);
 
 impl Recovery {
