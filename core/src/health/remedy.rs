@@ -165,7 +165,7 @@ remedies! {
         "Repair the cause, and start the program where it does not run; `evensong replica status {name}` has the \
          details",
     RecoverGroup =>
-        "Only if a majority is gone for good, run `evensong replica recover` on the surviving directories, or \
+        "Only if a majority is gone for good, run `evensong replica recover` on the latest surviving directory, or \
          `evensong replica restore` with a backup",
     RetireGroup { name } => "If the group is no longer needed, run `evensong replica retire {name}`",
     CorrectDivergence =>

@@ -1,8 +1,10 @@
 //! `evensong replica`: watches and operates the groups of replicas.
 //!
 //! `records` asks the daemon about the groups, and `status`, `check` and `retire` are the subcommands that need it.
+//! `offline` has those that work on a replica's files.
 
 mod check;
+mod offline;
 mod records;
 mod retire;
 mod status;
@@ -35,6 +37,8 @@ pub enum Command {
         /// The group
         group: String,
     },
+    #[command(flatten)]
+    Offline(offline::Offline),
 }
 
 pub fn run(command: Command) -> Result<u8, Failure> {
@@ -42,5 +46,6 @@ pub fn run(command: Command) -> Result<u8, Failure> {
         Command::Status { group, json } => status::run(group.as_deref(), json),
         Command::Check { group, timeout } => check::run(&group, timeout),
         Command::Retire { group } => retire::run(&group),
+        Command::Offline(command) => offline::run(command),
     }
 }
