@@ -38,13 +38,12 @@ impl Catalog {
         file.is_some()
     }
 
-    /// Frees the room of all drafts, and returns whether there was any.
-    pub fn empty_drafts(&self) -> bool {
+    /// Frees the room of all drafts.
+    pub fn empty_drafts(&self) {
         let drafts = std::mem::take(&mut *self.drafts.lock());
         for file in drafts.values() {
             // If the room stays taken, the log's next write reports that.
             let _ = file.truncate(0);
         }
-        !drafts.is_empty()
     }
 }

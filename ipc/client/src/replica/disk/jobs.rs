@@ -108,11 +108,8 @@ impl JobRunner {
     fn discard(&mut self, file: u64) -> Done {
         self.failures.remove(&file);
         self.exports.remove(&file);
-        // An open file keeps its room, so the draft stays in the catalog for as long as it takes any.
-        let draft = self.drafts.remove(&file);
-        let done = self.remove(vec![snapshot::name(file)]);
-        drop(draft);
-        done
+        self.drafts.remove(&file);
+        self.remove(vec![snapshot::name(file)])
     }
 
     fn remove(&mut self, names: Vec<String>) -> Done {

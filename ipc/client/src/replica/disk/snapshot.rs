@@ -263,6 +263,11 @@ impl Draft {
 
 impl Drop for Draft {
     fn drop(&mut self) {
+        // The log must find either the draft in the catalog, or its room free. A removal frees nothing while the file
+        // is open, and follows in any case.
+        if self.home.catalog.has_draft(self.number) {
+            let _ = self.file.truncate(0);
+        }
         self.home.catalog.take_draft(self.number);
     }
 }

@@ -136,13 +136,14 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Repeats a step that has failed, if unfinished snapshots had room to give. Unlike a sync, a write can be repeated.
+    /// Repeats a step that has failed, because an unfinished snapshot may have had its room, even one that is gone by
+    /// now. Unlike a sync, a write can be repeated.
     fn with_room<T>(&self, step: impl Fn() -> io::Result<T>) -> io::Result<T> {
-        let result = step();
-        if result.is_err() && self.home.catalog.empty_drafts() {
-            return step();
+        if let Ok(result) = step() {
+            return Ok(result);
         }
-        result
+        self.home.catalog.empty_drafts();
+        step()
     }
 
     /// Records that all batches so far are synced.
