@@ -1,13 +1,10 @@
 //! What a view with a charter has besides the parts of every view.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::lineage::Admission;
 use super::speakers::Speakers;
-use super::view::View;
-use crate::replica::model::charter::{Charter, Step};
-use crate::replica::model::nodes::NodeSet;
+use crate::replica::model::charter::Charter;
 use crate::replica::model::register::Register;
 use crate::Member;
 
@@ -23,31 +20,12 @@ pub struct Durable {
 }
 
 impl Durable {
-    pub fn new(
-        view: &View,
-        admission: &Admission,
-        speakers: Speakers,
-        lineage: u64,
-        overruled: BTreeSet<Member>,
-    ) -> Durable {
-        let mut nodes = view.learners().clone();
-        nodes.extend(view.first_sets().iter().flat_map(NodeSet::named));
-        let charter_of = |member: Member| admission.reports[&member].charter().map(Arc::as_ref);
-        let step = Step {
-            lineage,
-            history: view.history(),
-            first: view.base().position.after(view.unique_id()),
-            speakers: BTreeMap::from_iter(speakers.members().map(|member| (member.node, charter_of(member)))),
-            nodes: &nodes,
-            voters: view.voters().size(),
-            learners: view.learners(),
-            descent: if view.starts_family() { None } else { admission.reports[&view.donor()].descent() },
-        };
-        let charter = Arc::new(Charter::after(view.base_charter().map(Arc::as_ref), &step));
-        let mut register = Register::new(lineage);
+    /// `nodes` are those that may return.
+    pub fn new(charter: Charter, speakers: Speakers, overruled: BTreeSet<Member>, nodes: &BTreeSet<u32>) -> Durable {
+        let mut register = Register::new(charter.lineage());
         register.merge(speakers.register());
-        register.retain(&nodes);
-        Durable { charter, register, speakers, overruled }
+        register.retain(nodes);
+        Durable { charter: Arc::new(charter), register, speakers, overruled }
     }
 
     pub fn charter(&self) -> &Arc<Charter> {

@@ -5,11 +5,13 @@
 //! 3. `speakers` and `voters` say who counts, and `guarantee` whether they suffice.
 //! 4. This module chooses the epoch, the history and the program version, and whether the group gets its charter.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Keeping, Protection, View};
+use crate::replica::model::charter::{Charter, Step};
 use crate::replica::model::log::Roster;
+use crate::replica::model::nodes::NodeSet;
 use crate::replica::model::report::{self, Report, Reports};
 use crate::replica::protocol::cluster::Cluster;
 use crate::replica::protocol::durable::Durable;
@@ -79,10 +81,28 @@ impl View {
             protection: Protection::Pending(unprepared_nodes(reports, cluster)),
         };
         if has_charter {
-            let durable = Durable::new(&view, &admission, speakers, view.lineage_after(lineage), overruled);
+            let durable = view.charter(reports, speakers, view.lineage_after(lineage), overruled);
             view.protection = Protection::Chartered(Box::new(durable));
         }
         Ok(view)
+    }
+
+    /// The parts that its charter gives it.
+    fn charter(&self, reports: &Reports, speakers: Speakers, lineage: u64, overruled: BTreeSet<Member>) -> Durable {
+        let mut nodes = self.learners().clone();
+        nodes.extend(self.first_sets().iter().flat_map(NodeSet::named));
+        let charter_of = |member: Member| reports[&member].charter().map(Arc::as_ref);
+        let step = Step {
+            lineage,
+            history: self.history(),
+            first: self.base().position.after(self.unique_id()),
+            speakers: BTreeMap::from_iter(speakers.members().map(|member| (member.node, charter_of(member)))),
+            nodes: &nodes,
+            voters: self.voters().size(),
+            learners: self.learners(),
+            descent: if self.starts_family() { None } else { reports[&self.donor()].descent() },
+        };
+        Durable::new(Charter::after(self.base_charter.as_deref(), &step), speakers, overruled, &nodes)
     }
 
     /// Its lineage, if its base has this one. A view that starts empty, or without a majority of the base's nodes, cannot
