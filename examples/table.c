@@ -8,6 +8,8 @@
 #include <string.h>
 
 #define ROWS 1000
+/* A later version with a new operation would refuse it in apply while update->program_version is still 1. */
+#define VERSION 1
 
 /* An update is one row, and a snapshot is all rows. They hold only characters, so every CPU encodes them alike. */
 struct row { char key[32], value[96]; };
@@ -47,6 +49,15 @@ static int restore(void *rows, const void *data, size_t len)
 	return 0;
 }
 
+/* The replicas compare this hash (FNV-1a) from time to time. One that differs from a majority stops. */
+static int digest(void *rows, uint64_t *hash)
+{
+	*hash = 0xcbf29ce484222325;
+	for (size_t at = 0; at < sizeof(table); at++)
+		*hash = (*hash ^ ((unsigned char *)rows)[at]) * 0x100000001b3;
+	return 0;
+}
+
 /* This is called at the first start, and whenever updates may have been lost. */
 static int accept_loss(void *rows, const evensong_loss_t *loss)
 {
@@ -67,7 +78,8 @@ int main(int argc, char **argv)
 {
 	/* The table always starts empty. The library fills it from the directory, or from the other nodes. */
 	evensong_replica_options_t options = { .size = sizeof(options), .context = table, .apply = apply,
-		.snapshot = snapshot, .restore = restore, .loss = accept_loss, .directory = argc > 1 ? argv[1] : NULL };
+		.snapshot = snapshot, .restore = restore, .loss = accept_loss, .directory = argc > 1 ? argv[1] : NULL,
+		.digest = digest, .program_version = VERSION };
 	evensong_replica_handle_t handle;
 	cs_error_t error = CS_OK;
 	char line[256], answer[16];
