@@ -101,7 +101,8 @@ fn a_failed_removal_is_shown_and_repeated() {
     let disk = world.hosts.disks[&0].clone();
     world.perform(member, Job::Extend { file: 99, bytes: vec![0] });
     let before = disk.sizes().len();
-    disk.set_glitch(Some((0, ErrorKind::PermissionDenied)));
+    // The first operation empties the file, and the second removes it.
+    disk.set_glitch(Some((1, ErrorKind::PermissionDenied)));
     let done = world.perform(member, Job::Discard { file: 99 });
     let now = world.now;
     world.process(member).protocol.on_done(done, now);
