@@ -17,9 +17,9 @@ pub fn choose(reports: &mut Reports, cluster: &Cluster) -> Result<bool, Wait> {
     let Some((latest, best)) = report::latest(reports) else { return Ok(false) };
     let electorate = voters::electorate(reports, best, cluster);
     let is_majority = |nodes: &BTreeSet<u32>| electorate.is_majority(electorate.count(nodes));
-    // The record of what a replica has applied can lag, but an entry that a majority has logged is committed.
-    let truncated = nodes_with_directories(reports, |report| truncates(best, report));
-    if !is_majority(&truncated) && reports.values().all(|report| !overrules(best, report)) {
+    let lacks_committed =
+        |other: &Report| overrules(best, other) || truncates(best, other) && is_committed(other, reports);
+    if !reports.values().any(lacks_committed) {
         return Ok(false);
     }
     let spares_all = |candidate: &Report| reports.values().all(|report| !truncates(candidate, report));
@@ -51,6 +51,14 @@ fn latest_with(reports: &Reports, is_accepted: impl Fn(&Report) -> bool) -> Opti
         }
         remaining.remove(&member);
     }
+}
+
+/// Whether the last update in the log of `report` is committed, although no replica may have recorded that yet. It is if
+/// a majority of that log's own voters has it from the same view.
+fn is_committed(report: &Report, reports: &Reports) -> bool {
+    let holders =
+        nodes_with_directories(reports, |other| other.rank.epoch == report.rank.epoch && !truncates(other, report));
+    !report.log_sets.is_empty() && report.log_sets.iter().all(|set| set.is_majority(set.count(&holders)))
 }
 
 /// Whether the log of `base` lacks an update in the log of `other`.

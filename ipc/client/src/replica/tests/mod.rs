@@ -30,7 +30,7 @@ use self::history::{Callback, SNAPSHOTS};
 use self::world::{Delivery, World};
 use super::model::log::Log;
 use super::model::nodes::NodeSet;
-use super::model::report::{Rank, Report, Reports};
+use super::model::report::{Account, Rank, Report, Reports};
 use super::model::wire::{Chunk, Need};
 use super::protocol::{Cluster, Tally, View};
 use super::public::{Epoch, Position, Version};
@@ -339,4 +339,45 @@ fn updates_that_time_out_do_not_fill_the_log() {
     // The replica stops sending at 64 MiB of uncommitted updates. Those 64 time out with an unknown outcome, and the
     // other 36 fail without being sent.
     assert_eq!((sent, world.unknown, world.refused.len()), (64, 64, 36));
+}
+
+/// Three of five nodes have uncommitted updates of three views, and a fourth has the log of a later one.
+#[test]
+fn different_uncommitted_updates_on_a_majority_of_the_nodes_are_no_branch() {
+    let listed = BTreeSet::from_iter(1..=5);
+    let with_update = |from: &Version, ring: u64| {
+        let mut version = from.clone();
+        version.position = version.position.after(ring);
+        version.enter(100, rank(ring, 0).epoch);
+        version.position = version.position.after(ring);
+        version.mark_written();
+        version
+    };
+    let applied = with_update(&Version::at(Position::default()), 4);
+    let report_of = |node: u32| {
+        let version = with_update(&applied, u64::from(4 + 4 * node));
+        let account = Account {
+            applied: applied.clone(),
+            charter: None,
+            register: None,
+            is_bystander: false,
+            has_copies: false,
+            program: 0,
+        };
+        let report = Report {
+            nodes: 5,
+            listed: listed.clone(),
+            log_sets: [NodeSet::new(5, listed.clone())].into(),
+            has_directory: true,
+            last_history: 100,
+            account: Some(account),
+            version: version.clone(),
+            ..report(Rank { epoch: version.epoch(), position: version.position }, None)
+        };
+        (Member { node, pid: 1 }, report)
+    };
+    let reports = Reports::from_iter((1..=4).map(report_of));
+    let cluster = Cluster { members: reports.keys().copied().collect(), ring: 40, listed, ..Cluster::default() };
+    let view = View::form(&reports, &cluster).expect("four of five nodes");
+    assert_eq!((view.donor().node, view.history(), view.shared_loss()), (4, 100, None));
 }
