@@ -113,8 +113,10 @@ fn play_recognizable(seed: u64) -> World {
         for _ in 0..STEPS / 3 {
             let node = world.dice.below(world.nodes()) as u32;
             let mistake = *world.dice.of(&MISTAKES);
-            // Only the node itself may know of the batches that a truncation removes.
-            if world.dice.below(100) == 0 && world.may_forget(node) && mistake != Mistake::Truncated {
+            // Only the node itself may know of the batches that a truncation removes. And new tools on a majority of the
+            // nodes cannot know that the group is durable while they meet no directory. `play_any` draws both.
+            let is_recognizable = mistake != Mistake::Truncated && (mistake != Mistake::Tool || node == 0);
+            if world.dice.below(100) == 0 && world.may_forget(node) && is_recognizable {
                 commit(&mut world, mistake, node, &mut shelf);
             }
             world.step();
