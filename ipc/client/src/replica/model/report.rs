@@ -179,6 +179,11 @@ impl Report {
         }
     }
 
+    /// No replica has the default position, because its incarnation seeds the digest.
+    fn is_withdrawn(&self) -> bool {
+        self.rank.position == Position::default()
+    }
+
     pub fn highest(&self) -> Highest {
         let history = self.last_history.max(self.version.history()).max(self.started);
         Highest { epoch: self.last_epoch.max(self.rank.epoch), history }
@@ -192,11 +197,12 @@ impl Report {
     }
 }
 
-/// The member with the latest log. In a tie, the lowest node id and pid wins. If the history of any log is unknown,
-/// only the ranks are compared.
+/// The member with the latest log that is not withdrawn. In a tie, the lowest node id and pid wins. If the history of
+/// any log is unknown, only the ranks are compared.
 pub fn latest(reports: &Reports) -> Option<(Member, &Report)> {
     // `max_by_key` takes the last of equal items.
-    let all = || reports.iter().rev().map(|(member, report)| (*member, report));
+    let offered = || reports.iter().filter(|(_, report)| !report.is_withdrawn());
+    let all = || offered().rev().map(|(member, report)| (*member, report));
     let has_unknown_history = reports.values().any(|report| !report.version.has_known_history());
     if has_unknown_history {
         return all().max_by_key(|(_, report)| report.rank.key());

@@ -226,7 +226,7 @@ fn entries_after_a_gap_do_not_outrank_a_committed_update() {
 /// The rank of a log with `index` entries, from a view on the ring with this sequence number. With 0 for `ring`, it is
 /// the rank of a replica that has only its initial state.
 fn rank(ring: u64, index: u64) -> Rank {
-    Rank { epoch: Epoch { ring, count: ring.min(1) }, position: Position { index, digest: 0 } }
+    Rank { epoch: Epoch { ring, count: ring.min(1) }, position: Position { index, digest: 1 } }
 }
 
 /// The report of a replica in memory, whose log was written by the nodes 1 to 3.
@@ -304,6 +304,17 @@ fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_
         let view = View::form(&reports, &cluster).expect("a majority");
         assert_eq!((view.donor(), view.loss_of(first, &stale.version)), (second, None));
     }
+}
+
+/// No member has the position of a withdrawn log, so nobody could send it.
+#[test]
+fn a_view_continues_an_initial_state_rather_than_a_withdrawn_log() {
+    let [first, second] = [1, 2].map(|node| Member { node, pid: 1 });
+    let mut withdrawn = report(rank(4, 7), None);
+    withdrawn.withdraw_log();
+    let reports = Reports::from([(first, withdrawn), (second, report(rank(0, 0), None))]);
+    let cluster = Cluster { members: vec![first, second], ring: 20, ..Cluster::default() };
+    assert_eq!(View::form(&reports, &cluster).expect("a majority").donor(), second);
 }
 
 #[test]
