@@ -1,14 +1,14 @@
 //! The charter of a durable group's log: the lineage to which it belongs, and the views that it has gone through.
 //!
-//! An earlier copy of a directory can make one history fork, and the branches can then have the same epochs and indexes.
-//! But each view begins with an entry of its own, so two logs are equal up to the end of the last view that both have.
+//! An earlier copy of a directory can make one history fork, and the branches can then have the same indexes. But each
+//! view has an epoch of its own, so two logs are equal up to the end of the last view that both have.
 //! `docs/internals/REPLICATION.md` has the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::nodes::{id_fields, take_ids};
 use crate::replica::fields::{put_u64s, take_u64};
-use crate::replica::public::{Position, Stamp, Version};
+use crate::replica::public::{Epoch, Stamp, Version};
 
 /// How many views a trail keeps besides the pinned ones.
 const TRAIL_MAX: usize = 256;
@@ -59,7 +59,8 @@ const PHASES: [Phase; 4] =
 /// The entries of one view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Span {
-    first: Position,
+    epoch: Epoch,
+    first: u64,
     last: u64,
 }
 
@@ -67,8 +68,9 @@ struct Span {
 pub struct Step<'a> {
     pub lineage: u64,
     pub history: u64,
-    /// The position of its first entry.
-    pub first: Position,
+    pub epoch: Epoch,
+    /// The index of its first entry.
+    pub first: u64,
     /// The nodes that speak in it, with the charters of their logs.
     pub speakers: BTreeMap<u32, Option<&'a Charter>>,
     /// The nodes that may return.
@@ -118,29 +120,29 @@ impl Charter {
 
     /// The charter of a view whose base has the charter `base`, if any.
     pub fn after(base: Option<&Charter>, step: &Step<'_>) -> Charter {
-        let since = Stamp { history: step.history, position: step.first.index };
+        let since = Stamp { history: step.history, position: step.first };
         let (family, generation) = step.descent.unwrap_or((step.lineage, 0));
         let mut charter =
             Charter { generation, learners: step.learners.clone(), ..Charter::new(step.lineage, family, since) };
         if let Some(base) = base {
-            charter.continue_from(base, step.first.index);
+            charter.continue_from(base, step.first);
             if base.needs_no_quorum() && step.voters <= step.learners.len() as u64 {
                 charter.phase = Phase::Recovering;
             }
         }
         for (node, own) in &step.speakers {
             let shared = own.and_then(|own| charter.last_shared(own));
-            charter.pins.insert(*node, [shared.map_or(0, |span| span.first.index), step.first.index]);
+            charter.pins.insert(*node, [shared.map_or(0, |span| span.first), step.first]);
         }
         charter.pins.retain(|node, _| step.nodes.contains(node));
-        charter.trail.push(Span { first: step.first, last: OPEN });
+        charter.trail.push(Span { epoch: step.epoch, first: step.first, last: OPEN });
         charter.thin();
         charter
     }
 
     /// Takes over what precedes the index `next`. A saved copy can end before its last views.
     fn continue_from(&mut self, base: &Charter, next: u64) {
-        self.trail = base.trail.iter().copied().filter(|span| span.first.index < next).collect();
+        self.trail = base.trail.iter().copied().filter(|span| span.first < next).collect();
         if let Some(span) = self.trail.last_mut() {
             span.last = span.last.min(next - 1);
         }
@@ -152,9 +154,9 @@ impl Charter {
 
     fn thin(&mut self) {
         let Some(recent) = self.trail.len().checked_sub(TRAIL_MAX) else { return };
-        let first_recent = self.trail[recent].first.index;
+        let first_recent = self.trail[recent].first;
         let pinned = BTreeSet::from_iter(self.pins.values().flatten());
-        self.trail.retain(|span| span.first.index >= first_recent || pinned.contains(&span.first.index));
+        self.trail.retain(|span| span.first >= first_recent || pinned.contains(&span.first));
     }
 
     pub fn lineage(&self) -> u64 {
@@ -192,15 +194,21 @@ impl Charter {
         self.last_shared(other).map(|span| span.last)
     }
 
+    /// The same for a state without a trail, of which only the last view is known.
+    pub fn shared_with_state(&self, state: &Version) -> Option<u64> {
+        let span = self.trail.iter().rfind(|span| span.epoch == state.epoch())?;
+        Some(span.last)
+    }
+
     /// The part that both logs have of the last view in both trails.
     fn last_shared(&self, other: &Charter) -> Option<Span> {
         for own in self.trail.iter().rev() {
-            let Ok(place) = other.trail.binary_search_by_key(&own.first.index, |span| span.first.index) else {
+            let Ok(place) = other.trail.binary_search_by_key(&own.first, |span| span.first) else {
                 continue;
             };
             let theirs = other.trail[place];
-            if theirs.first == own.first {
-                return Some(Span { first: own.first, last: own.last.min(theirs.last) });
+            if theirs.epoch == own.epoch {
+                return Some(Span { last: own.last.min(theirs.last), ..*own });
             }
         }
         None
@@ -213,7 +221,7 @@ impl Charter {
         put_u64s(out, id_fields(&self.learners));
         put_u64s(out, [self.since.history, self.since.position, self.trail.len() as u64]);
         for span in &self.trail {
-            put_u64s(out, [span.first.index, span.first.digest, span.last]);
+            put_u64s(out, [span.epoch.ring, span.epoch.count, span.first, span.last]);
         }
         put_u64s(out, [self.pins.len() as u64]);
         for (node, [shared, last]) in &self.pins {
@@ -234,7 +242,7 @@ impl Charter {
             pins: BTreeMap::new(),
         };
         for _ in 0..take_u64(bytes)? {
-            charter.trail.push(Span { first: Position::take(bytes)?, last: take_u64(bytes)? });
+            charter.trail.push(Span { epoch: Epoch::take(bytes)?, first: take_u64(bytes)?, last: take_u64(bytes)? });
         }
         for _ in 0..take_u64(bytes)? {
             let node = u32::try_from(take_u64(bytes)?).ok()?;

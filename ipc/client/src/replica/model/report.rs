@@ -150,19 +150,25 @@ impl Report {
     /// `version`, which is a point in the log of `other`.
     pub fn has_updates_of(&self, other: &Report, version: &Version) -> bool {
         let last = version.last_update();
-        if let (Some(own), Some(theirs)) = (self.charter(), other.charter()) {
-            if let Some(shared) = own.shared_until(theirs) {
-                return last <= shared.min(self.rank.position.index);
-            }
+        if let Some(shared) = self.shared_until(other) {
+            return last <= shared.min(self.rank.position.index);
         }
-        // Without a shared view, two logs of views can agree only on what precedes their charters. A saved state has no
-        // trail, so its version must be believed.
-        let is_saved = |report: &Report| report.charter().is_none() && !report.rank.is_live();
+        // Without a shared view, two logs can agree only on what precedes their charters.
         let mut charters = self.charter().into_iter().chain(other.charter());
-        if !is_saved(self) && !is_saved(other) && charters.any(|charter| charter.since().position <= last) {
+        if charters.any(|charter| charter.since().position <= last) {
             return false;
         }
         self.version.includes(version) || !version.has_known_history() && last <= self.rank.position.index
+    }
+
+    /// An index up to which the two logs are equal, as far as both reach, if a trail shows one.
+    fn shared_until(&self, other: &Report) -> Option<u64> {
+        match (self.charter(), other.charter()) {
+            (Some(own), Some(theirs)) => own.shared_until(theirs),
+            (Some(own), None) => own.shared_with_state(&other.version),
+            (None, Some(theirs)) => theirs.shared_with_state(&self.version),
+            (None, None) => None,
+        }
     }
 
     /// Makes it the report of a replica without a state, whose log no view continues and which vouches for nothing.

@@ -51,6 +51,18 @@ impl Epoch {
         let last = self.max(Epoch { ring, count: 0 });
         Epoch { ring: last.ring, count: last.count.saturating_add(1) }
     }
+
+    /// A higher epoch, whose count has `salt` in its lower half. A view of a durable group takes such an epoch, because
+    /// an earlier copy of a directory has forgotten its promises, and two views could otherwise have the same one.
+    pub(crate) fn salted(self, salt: u32) -> Epoch {
+        let views = (self.count >> u32::BITS) as u32;
+        Epoch { ring: self.ring, count: join_halves(views.saturating_add(1), salt) }
+    }
+
+    /// Whether it comes from `salted`, and so names one view.
+    pub(crate) fn is_salted(self) -> bool {
+        self.count > u64::from(u32::MAX)
+    }
 }
 
 /// A point in a log. Equal positions mean equal logs.
@@ -227,10 +239,11 @@ impl Version {
     pub(crate) fn includes(&self, applied: &Version) -> bool {
         let last = applied.last_written();
         // A higher index shows that `tip` has the updates of `last` only if its epoch is not lower: a longer log of an
-        // earlier view may end in entries that a later view has replaced.
-        let extends = |tip: &Tip| {
-            tip.history == last.history && tip.epoch >= last.epoch && tip.written.index > last.written.index
-        };
+        // earlier view may end in entries that a later view has replaced. The history of a durable group can fork, so
+        // there only the same view shows it.
+        let follows =
+            |tip: &Tip| if last.epoch.is_salted() { tip.epoch == last.epoch } else { tip.epoch >= last.epoch };
+        let extends = |tip: &Tip| tip.history == last.history && follows(tip) && tip.written.index > last.written.index;
         let mut tips = self.ancestors.iter().chain([&self.tip]);
         !applied.has_updates() || tips.any(|tip| tip.written == last.written || extends(tip))
     }
@@ -324,6 +337,17 @@ mod tests {
     fn a_longer_log_of_an_earlier_view_does_not_include_what_has_replaced_its_end() {
         let committed = view(&view(&initial(), 1, 4, &[1]), 1, 8, &[9]);
         assert!(!view(&view(&initial(), 1, 4, &[1, 2, 3, 4]), 2, 12, &[]).includes(&committed));
+    }
+
+    #[test]
+    fn a_later_view_of_a_durable_group_may_be_another_branch() {
+        let salted = |mut version: Version, salt| {
+            version.tip.epoch = version.tip.epoch.salted(salt);
+            version
+        };
+        let applied = salted(view(&initial(), 2, 4, &[1]), 5);
+        assert!(salted(view(&initial(), 2, 4, &[1, 2]), 5).includes(&applied));
+        assert!(!salted(view(&initial(), 2, 4, &[3, 4]), 6).includes(&applied));
     }
 
     #[test]

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use super::directories::start_all;
 use super::finish;
+use super::history::History;
 use super::hosts::Directories;
 use super::older::Release;
 use super::world::World;
-use crate::{Error, Loss, Remark, Wait};
+use crate::{Error, Loss, Remark, Version, Wait};
 
 /// Three nodes with four updates.
 fn group() -> World {
@@ -136,6 +137,60 @@ fn the_branch_of_a_majority_prevails_and_the_other_is_reported_and_set_aside() {
         assert_eq!(discarders(&world), [0].into());
         assert!(world.has_set_aside(0, &lost));
         assert!(world.process(world.on(0)).protocol.version().stamp().history > stamp.history);
+    }
+}
+
+/// Runs a tool on this node until it has the group's state, and returns what it saves.
+fn save_with_tool(world: &mut World, node: u32) -> (History, Version) {
+    let tool = world.start_tool(node).expect("a listed node");
+    world.settle();
+    world.save(tool);
+    let saved = world.saved.remove(&node).expect("a saved state");
+    world.restart(node);
+    world.settle();
+    saved
+}
+
+/// Starts a tool on this node from a saved state.
+fn resume_tool(world: &mut World, node: u32, saved: (History, Version)) {
+    world.saved.insert(node, saved);
+    world.start_tool(node);
+    world.saved.remove(&node);
+    world.settle();
+}
+
+#[test]
+fn a_saved_state_of_the_same_branch_discards_nothing() {
+    let mut world = group();
+    let saved = save_with_tool(&mut world, 0);
+    world.restart(1);
+    assert!(world.update(0));
+    resume_tool(&mut world, 2, saved);
+    assert_eq!((world.histories().len(), world.losses.len()), (1, 0));
+}
+
+#[test]
+fn a_saved_state_of_another_branch_reports_its_loss() {
+    for later_views in 0..6 {
+        let mut world = group();
+        let backup = world.back_up(1);
+        world.end(2);
+        assert!(world.update(0));
+        let saved = save_with_tool(&mut world, 0);
+        world.end(0);
+        world.allows_loss = true;
+        world.may_fork = true;
+        world.swap_disk(1, backup);
+        world.start(2);
+        for _ in 0..later_views {
+            world.restart(2);
+            world.settle();
+        }
+        assert!((0..9).all(|_| world.update(2)));
+        let expected = state(&world, 2);
+        resume_tool(&mut world, 0, saved);
+        assert_eq!(world.histories(), BTreeSet::from([&expected[..]]));
+        assert_eq!(discarders(&world), [0].into());
     }
 }
 

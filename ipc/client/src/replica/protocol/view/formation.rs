@@ -62,6 +62,9 @@ impl View {
         // The branches of a fork have used the same stamps.
         let continues = terms.is_guaranteed && !has_branches;
         let mut roster = roster(reports, best, cluster, &terms, continues, keeping);
+        if has_charter {
+            roster.epoch = roster.epoch.salted(salt(reports, roster.epoch) as u32);
+        }
         if is_whole {
             let counts = |member: Member| !is_chartered || speakers.contains(member);
             roster.program = roster.program.max(lowest_program(reports, &terms, counts));
@@ -95,7 +98,8 @@ impl View {
         let step = Step {
             lineage,
             history: self.history(),
-            first: self.base().position.after(self.unique_id()),
+            epoch: self.epoch(),
+            first: self.base().position.index.wrapping_add(1),
             speakers: BTreeMap::from_iter(speakers.members().map(|member| (member.node, charter_of(member)))),
             nodes: &nodes,
             voters: self.voters().size(),
@@ -200,7 +204,11 @@ fn history(reports: &Reports, continues: Option<u64>, epoch: Epoch) -> u64 {
     }
     // A member that missed the last report of a view does not know the history which that view started. So the next
     // view can start another history from the same start times. The salt keeps the two ids distinct.
+    last.max(latest_start).saturating_add(1 + salt(reports, epoch) % HISTORY_SPREAD)
+}
+
+/// A pseudo-random number that differs between any two views, because their epochs or their incarnations differ.
+fn salt(reports: &Reports, epoch: Epoch) -> u64 {
     let incarnations = reports.values().map(|report| report.incarnation);
-    let salt = incarnations.chain([epoch.ring, epoch.count]).fold(Position::default(), Position::after).digest;
-    last.max(latest_start).saturating_add(1 + salt % HISTORY_SPREAD)
+    incarnations.chain([epoch.ring, epoch.count]).fold(Position::default(), Position::after).digest
 }

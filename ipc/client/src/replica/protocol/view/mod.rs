@@ -15,7 +15,7 @@ use crate::replica::model::log::{Content, Entry, Roster};
 use crate::replica::model::nodes::{NodeSet, NodeSets};
 use crate::replica::model::report::{Rank, Reports};
 use crate::replica::model::wire::Audience;
-use crate::replica::public::{Epoch, Loss, Position, Remark, ReplicaId, Role, Version};
+use crate::replica::public::{Epoch, Loss, Remark, ReplicaId, Role, Version};
 use crate::Member;
 
 /// Where the participants of a view keep its log.
@@ -191,19 +191,9 @@ impl View {
     }
 
     pub fn first_entry(&self) -> Entry {
-        let id = if self.durable().is_some() { self.unique_id() } else { self.plain_id().digest };
-        Entry { id, content: Content::Roster(Arc::clone(&self.roster)) }
-    }
-
-    fn plain_id(&self) -> Position {
         let epoch = self.epoch();
-        self.base.position.after(self.history()).after(epoch.ring).after(epoch.count)
-    }
-
-    /// The id of the first entry under a charter. An earlier copy of a directory has forgotten its promises, so two views
-    /// can have the same base and epoch. Their incarnations differ.
-    pub fn unique_id(&self) -> u64 {
-        self.participants.values().map(|id| id.incarnation).fold(self.plain_id(), Position::after).digest
+        let id = self.base.position.after(self.history()).after(epoch.ring).after(epoch.count).digest;
+        Entry { id, content: Content::Roster(Arc::clone(&self.roster)) }
     }
 
     /// The possible loss of updates that concerns all participants. It is `None` if the view's base is certain to have
