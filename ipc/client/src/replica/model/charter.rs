@@ -194,10 +194,10 @@ impl Charter {
         self.last_shared(other).map(|span| span.last)
     }
 
-    /// The same for a state without a trail, of which only the last view is known.
+    /// The same for a state without a trail, whose version names only one view of each history.
     pub fn shared_with_state(&self, state: &Version) -> Option<u64> {
-        let span = self.trail.iter().rfind(|span| span.epoch == state.epoch())?;
-        Some(span.last)
+        let span = self.trail.iter().rfind(|span| span.epoch == state.written_epoch())?;
+        Some(span.last.min(state.last_update()))
     }
 
     /// The part that both logs have of the last view in both trails.

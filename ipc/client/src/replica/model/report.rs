@@ -142,6 +142,16 @@ impl Report {
         self.version.origin().is_some()
     }
 
+    /// Whether its state is one that a program has saved from a group with a charter. It has no trail and no files.
+    pub fn lacks_trail(&self) -> bool {
+        self.charter().is_none() && !self.rank.is_live() && self.version.written_epoch().is_salted()
+    }
+
+    /// Whether its log comes from a view in which its sender did not speak for its node.
+    pub fn is_bystander(&self) -> bool {
+        self.account.as_ref().is_some_and(|account| account.is_bystander)
+    }
+
     pub fn applied(&self) -> &Version {
         self.account.as_ref().map_or(&self.version, |account| &account.applied)
     }
@@ -150,6 +160,9 @@ impl Report {
     /// `version`, which is a point in the log of `other`.
     pub fn has_updates_of(&self, other: &Report, version: &Version) -> bool {
         let last = version.last_update();
+        if self.version.ends_with(version) {
+            return true;
+        }
         if let Some(shared) = self.shared_until(other) {
             return last <= shared.min(self.rank.position.index);
         }

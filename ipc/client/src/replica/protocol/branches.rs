@@ -19,7 +19,8 @@ pub fn choose(reports: &mut Reports, cluster: &Cluster) -> Result<bool, Wait> {
     let is_majority = |nodes: &BTreeSet<u32>| electorate.is_majority(electorate.count(nodes));
     let lacks_committed =
         |other: &Report| overrules(best, other) || truncates(best, other) && is_committed(other, reports);
-    if !reports.values().any(lacks_committed) {
+    // A state without a trail may only seem to conflict, so it has no say in which log is the latest.
+    if !reports.values().any(|other| !other.lacks_trail() && lacks_committed(other)) {
         return Ok(false);
     }
     let spares_all = |candidate: &Report| reports.values().all(|report| !truncates(candidate, report));
@@ -56,8 +57,8 @@ fn latest_with(reports: &Reports, is_accepted: impl Fn(&Report) -> bool) -> Opti
 /// Whether the last update in the log of `report` is committed, although no replica may have recorded that yet. It is if
 /// a majority of that log's own voters has it from the same view.
 fn is_committed(report: &Report, reports: &Reports) -> bool {
-    let holders =
-        nodes_with_directories(reports, |other| other.rank.epoch == report.rank.epoch && !truncates(other, report));
+    let has_logged = |other: &Report| other.rank.epoch == report.rank.epoch && !truncates(other, report);
+    let holders = nodes_with_directories(reports, |other| !other.is_bystander() && has_logged(other));
     !report.log_sets.is_empty() && report.log_sets.iter().all(|set| set.is_majority(set.count(&holders)))
 }
 

@@ -83,13 +83,14 @@ impl Admission {
         }
     }
 
-    /// Decides on a member of another lineage. It may follow the winner if it has nothing to lose. A replica in memory
-    /// has no files to keep, so its loss handler decides.
+    /// Decides on a member of another lineage. It may follow the winner if it has nothing to lose. A replica in memory, or
+    /// with a state that its program has saved, has no files to keep, so its loss handler decides.
     fn take_stranger(&mut self, member: Member, report: &Report, winner: &Camp<'_>) {
         if self.rules == Rules::Previous && !report.is_chartered() {
             return;
         }
-        let would_lose = report.has_directory && !winner.best.has_updates_of(report, &report.version);
+        let has_files = report.has_directory && !report.lacks_trail();
+        let would_lose = has_files && !winner.best.has_updates_of(report, &report.version);
         // Its reports would keep any member of release 0.7.0 out of the group.
         let brings_charter = report.is_chartered() && self.rules != Rules::Chartered;
         if would_lose || brings_charter {

@@ -101,11 +101,10 @@ impl Speakers {
 
 /// Whether the sender has written its log in a view of this group, in which it counted for its node.
 fn is_log_of_speaker(report: &Report, best: &Report) -> bool {
-    let is_bystander = report.account.as_ref().is_some_and(|account| account.is_bystander);
     // A log without applied updates and without a charter names no lineage. The group's own such logs precede its charter.
     let is_later = |since: u64| {
         report.charter().is_none() && report.applied().origin().is_none() && report.version.history() > since
     };
     let is_foreign = best.charter().is_some_and(|charter| is_later(charter.since().history));
-    report.rank.is_live() && !is_bystander && !is_foreign
+    report.rank.is_live() && !report.is_bystander() && !is_foreign
 }

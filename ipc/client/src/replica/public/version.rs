@@ -228,6 +228,20 @@ impl Version {
         }
     }
 
+    /// The epoch of its last view in the history of its last update.
+    pub(crate) fn written_epoch(&self) -> Epoch {
+        self.last_written().epoch
+    }
+
+    /// Whether the last update of `other` is also the last one that this version has from some history.
+    pub(crate) fn ends_with(&self, other: &Version) -> bool {
+        self.tips().any(|tip| tip.written == other.last_written().written)
+    }
+
+    fn tips(&self) -> impl Iterator<Item = &Tip> {
+        self.ancestors.iter().chain([&self.tip])
+    }
+
     /// Orders the versions of different histories: by their last updates, and then by the histories' ids.
     pub(crate) fn recency(&self) -> impl Ord {
         let Tip { history, epoch, written } = self.last_written();
@@ -244,8 +258,7 @@ impl Version {
         let follows =
             |tip: &Tip| if last.epoch.is_salted() { tip.epoch == last.epoch } else { tip.epoch >= last.epoch };
         let extends = |tip: &Tip| tip.history == last.history && follows(tip) && tip.written.index > last.written.index;
-        let mut tips = self.ancestors.iter().chain([&self.tip]);
-        !applied.has_updates() || tips.any(|tip| tip.written == last.written || extends(tip))
+        !applied.has_updates() || self.ends_with(applied) || self.tips().any(extends)
     }
 
     /// The position, the number of ancestors with the program version in its upper half, and five fields for the tip and

@@ -195,6 +195,54 @@ fn a_saved_state_of_another_branch_reports_its_loss() {
 }
 
 #[test]
+fn a_saved_state_with_the_last_update_discards_nothing_after_more_views_than_a_trail_keeps() {
+    let mut world = group();
+    let saved = save_with_tool(&mut world, 0);
+    for _ in 0..300 {
+        world.restart(0);
+        world.pump();
+    }
+    resume_tool(&mut world, 2, saved);
+    assert_eq!((world.histories().len(), world.losses.len()), (1, 0));
+}
+
+#[test]
+fn a_group_without_its_directories_continues_from_the_latest_saved_state() {
+    let mut world = group();
+    let earlier = save_with_tool(&mut world, 0);
+    assert!(world.update(0));
+    let latest = save_with_tool(&mut world, 2);
+    let expected = state(&world, 2);
+    world.allows_loss = true;
+    for node in 0..3 {
+        world.end(node);
+    }
+    world.saved = [(0, earlier.clone()), (1, earlier), (2, latest)].into();
+    world.hosts.disks.clear();
+    start_all(&mut world);
+    finish(&mut world);
+    assert_eq!(world.histories(), BTreeSet::from([&expected[..]]));
+}
+
+#[test]
+fn tools_that_resume_before_the_directories_discard_nothing() {
+    let mut world = group();
+    let saved = save_with_tool(&mut world, 0);
+    assert!(world.update(0));
+    world.allows_loss = true;
+    for node in 0..3 {
+        world.end(node);
+    }
+    for node in 0..3 {
+        resume_tool(&mut world, node, saved.clone());
+    }
+    for node in 0..3 {
+        world.start(node);
+    }
+    assert_eq!((finish(&mut world).len(), discarders(&world).len()), (8, 0));
+}
+
+#[test]
 fn two_branches_on_one_node_each_wait_for_the_third() {
     let (mut world, _) = fork(5, 1);
     world.end(1);

@@ -60,7 +60,7 @@ impl View {
             overruled.extend(reports.keys().filter(|member| is_overruled(&all[member], best)));
         }
         // The branches of a fork have used the same stamps.
-        let continues = terms.is_guaranteed && !has_branches;
+        let continues = terms.is_guaranteed && !has_branches && overruled.is_empty();
         let mut roster = roster(reports, best, cluster, &terms, continues, keeping);
         if has_charter {
             roster.epoch = roster.epoch.salted(salt(reports, roster.epoch) as u32);

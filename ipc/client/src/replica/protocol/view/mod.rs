@@ -229,6 +229,10 @@ impl View {
         if own.is_initial_state() && self.base_version.began_with_initial_state() {
             return true;
         }
+        // A history with a charter continues without one only in a fork.
+        if own.written_epoch().is_salted() {
+            return self.base_version.includes(own);
+        }
         // `covered` is the index up to which the base of a guaranteed view includes the updates of `own`. If both have
         // the same history, that is the base's last index, because the base has all committed entries of its history.
         // Updates of an unknown history (see `version`) may belong to any. So if `own` is from another history, the
