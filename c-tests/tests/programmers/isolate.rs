@@ -3,11 +3,13 @@
 //! A lab node stands in for the host. Its own daemon is node 7, so the node id that a client reports shows which daemon
 //! the client has reached.
 
+use std::os::fd::AsRawFd;
 use std::path::Path;
 
 use c_tests::compile::{compile_as, source};
 use c_tests::lab::{Config, Engine, Lab, Node};
 use c_tests::{compile, stage, Against, Program, Running};
+use nix::sys::socket::{connect, socket, AddressFamily, SockFlag, SockType, UnixAddr};
 
 use crate::TIMEOUT;
 
@@ -169,6 +171,33 @@ fn a_sandbox_that_is_not_isolated_stops_when_the_host_starts_a_daemon() {
     host.start_daemon();
     host.lab.wait_until("the sandbox ends", || sandbox.ended().is_some());
     assert!(sandbox.stderr_text().contains("A cluster daemon has started"), "{}", sandbox.stderr_text());
+}
+
+/// The kernel lists such a connection under the name of the other daemon's socket, although no daemon listens here.
+#[test]
+fn a_connection_to_the_daemon_of_a_container_neither_isolates_nor_stops_a_sandbox() {
+    let Some(lab) = Lab::new(2) else { return };
+    let (host, container) = (lab.node(1), lab.node(2));
+    container.start(Engine::Evensong);
+    let address = UnixAddr::new(&container.path("/run/evensong/ipc.sock")).expect("the path fits");
+    let client = host.within(|| socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None));
+    let client = client.expect("a socket");
+    // A paused daemon cannot close a connection that stays silent.
+    container.pause();
+    let sandbox = host.program(stage::usr().join("bin/evensong")).env("TMPDIR", "/run").timeout(2 * TIMEOUT);
+    let script = "echo started; read -r _; evensong sandbox run 1 true";
+    let sandbox = sandbox.args(["sandbox", "--nodes", "1", "--", "sh", "-ec", script]);
+
+    let mut earlier = sandbox.spawn();
+    earlier.expect_line("started");
+    connect(client.as_raw_fd(), &address).expect("the container's daemon listens");
+    assert!(host.shell("cat /proc/net/unix").contains(" /run/evensong/ipc.sock\n"));
+    earlier.say("go");
+    earlier.finish().expect_success();
+
+    let mut later = sandbox.spawn();
+    later.say("go");
+    assert_eq!(later.finish().expect_success().stderr, "");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use evensong_proto::{Status, DEFAULT_RUN_DIR, RUN_DIR_ENV, SANDBOX_ENV, SOCKET_NAME};
 use evensong_types::text;
 
-use crate::sockets::bound_socket_names;
+use crate::sockets::listening_socket_names;
 
 /// Why a command ends early.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub fn sandbox_node() -> Option<u32> {
 
 /// Whether the abstract cmap socket of this network namespace belongs to corosync. Needs no privileges.
 pub fn corosync_is_running() -> bool {
-    lists_corosync(&bound_socket_names())
+    lists_corosync(&listening_socket_names())
 }
 
 fn lists_corosync(names: &[String]) -> bool {

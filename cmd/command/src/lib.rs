@@ -29,7 +29,7 @@ use serde::Serialize;
 pub use failure::{code_name, corosync_is_running, instance, sandbox_node, Failure};
 pub use maps::Maps;
 pub use operands::Operands;
-pub use sockets::bound_socket_names;
+pub use sockets::listening_socket_names;
 
 /// Runs a command: parses its arguments, and turns its result into an exit status. Invalid arguments exit with status
 /// 1, as in corosync's commands.

@@ -8,7 +8,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use evensong_command::bound_socket_names;
+use evensong_command::listening_socket_names;
 use evensong_proto::{DEFAULT_RUN_DIR, SOCKET_NAME};
 
 /// The sockets on which programs look for their daemon, as abstract names or in one of `DIRECTORIES`.
@@ -22,7 +22,7 @@ pub const APPEARED: &str = "A cluster daemon has started on this host, and the s
 
 /// Whether a daemon listens where a program of this process would look for one.
 pub fn has_daemon() -> bool {
-    if bound_socket_names().iter().any(|name| is_daemon_socket(name)) {
+    if listening_socket_names().iter().any(|name| is_daemon_socket(name)) {
         return true;
     }
     // The table lacks a daemon in another network namespace, whose run directory a container may share.
