@@ -61,6 +61,19 @@ fn a_program_that_does_not_end_is_killed_with_its_children() {
     }
 }
 
+/// The summary of a CI run shows only the first six lines of a failure.
+#[test]
+fn the_reason_of_a_failed_program_precedes_its_output() {
+    for script in ["seq 100; seq 100 >&2; echo the reason >&2; exit 2", "seq 100; echo the reason; exit 2"] {
+        let done = Program::new("sh").args(["-c", script]).run();
+        let panic = catch_unwind(|| done.expect_success()).expect_err("the program has failed");
+        let message = panic.downcast_ref::<String>().expect("a message");
+        let lines = Vec::from_iter(message.lines());
+        assert!(lines[0].contains("exit status: 2") && lines[5] == "the reason", "{message}");
+        assert!(message.contains(&done.stdout) && message.contains(&done.stderr), "{message}");
+    }
+}
+
 #[test]
 fn corosync_serves_a_program_built_against_it() {
     let Some(corosync) = CorosyncDaemon::start() else { return };

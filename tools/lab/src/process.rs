@@ -21,6 +21,8 @@ use crate::lab::Place;
 
 /// How long a program may run by default.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The summary of `.ci/run` shows six lines of a failure, and the exit status takes the first.
+const REASON_LINES: usize = 5;
 
 /// A program to run.
 #[derive(Clone, Debug)]
@@ -315,6 +317,15 @@ impl Running {
         self.wait_for_readers(Duration::from_secs(1));
     }
 
+    /// Prints why it has failed, if it has. A test often fails because a program in its background did so first.
+    fn report_failure(&mut self) {
+        // A program's clients notice its end a moment before it has exited.
+        let Some(status) = self.wait_within(Duration::from_millis(100)) else { return };
+        if status.code().is_some_and(|code| code != 0) {
+            eprintln!("{} had failed ({status}). It ended with:\n{}", self.name, last_lines(&self.stderr_text()));
+        }
+    }
+
     fn end_group(&mut self) {
         // A group that is gone needs no signal.
         let _gone = killpg(Pid::from_raw(self.child.id() as i32), Signal::SIGKILL);
@@ -324,6 +335,9 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.report_failure();
+        }
         self.stdin = None;
         self.kill();
     }
@@ -340,9 +354,23 @@ impl Finished {
         self.status?.signal()
     }
 
-    /// Panics with everything it printed unless it ended with exit code 0.
+    /// Panics with everything it printed unless it ended with exit code 0. The likely reason comes first.
+    #[track_caller]
     pub fn expect_success(&self) -> &Finished {
-        assert!(self.code() == Some(0), "{:?}\n{}{}", self.status, self.stdout, self.stderr);
-        self
+        if self.code() == Some(0) {
+            return self;
+        }
+        let ending = match self.status {
+            Some(status) => format!("The program failed ({status})"),
+            None => "The program was killed at its timeout".to_owned(),
+        };
+        let reason = last_lines(if self.stderr.trim().is_empty() { &self.stdout } else { &self.stderr });
+        panic!("{ending}. It ended with:\n{reason}\n-- stdout:\n{}-- stderr:\n{}", self.stdout, self.stderr);
     }
+}
+
+/// The end of a program's output, which usually says why it has failed.
+fn last_lines(text: &str) -> String {
+    let lines = Vec::from_iter(text.trim_end().lines());
+    lines[lines.len().saturating_sub(REASON_LINES)..].join("\n")
 }
