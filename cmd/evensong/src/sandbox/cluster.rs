@@ -328,7 +328,11 @@ impl<'a> Cluster<'a> {
         mut attempt: impl FnMut(&Daemon) -> Option<()>,
     ) -> Result<(), String> {
         let daemon = Daemon::at(self.directory.node(node));
-        while attempt(&daemon).is_none() {
+        loop {
+            let began = Instant::now();
+            if attempt(&daemon).is_some() {
+                return Ok(());
+            }
             if self.signals.stop().is_some() {
                 return Err("Interrupted".to_owned());
             } else if self.process(node).is_err() {
@@ -336,9 +340,9 @@ impl<'a> Cluster<'a> {
             } else if start.elapsed() > self.timeout {
                 return Err(self.failure(node, &format!("{timeout_text} after {} s", self.timeout.as_secs())));
             }
-            std::thread::sleep(POLL);
+            // An attempt that has waited for an event is repeated at once, because a sleep would delay that event.
+            std::thread::sleep(POLL.saturating_sub(began.elapsed()));
         }
-        Ok(())
     }
 
     fn failure(&self, node: u32, what: &str) -> String {

@@ -15,7 +15,8 @@ use evensong_proto::{DEFAULT_RUN_DIR, SOCKET_NAME};
 const NAMES: [&str; 8] =
     ["cpg", "cmap", "cfg", "quorum", "votequorum", "libais.socket", "libcorosync.socket", "corosync.ipc"];
 const DIRECTORIES: [&str; 4] = ["@", "/run/", "/var/run/", "/tmp/"];
-const INTERVAL: Duration = Duration::from_millis(250);
+/// The time between two checks of a `Watch`.
+pub const INTERVAL: Duration = Duration::from_millis(250);
 
 pub const APPEARED: &str = "A cluster daemon has started on this host, and the sandbox's programs could reach it. \
     The sandbox has therefore stopped. Start it again, and it will be isolated";

@@ -17,7 +17,8 @@ mod signals;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
+use std::os::fd::AsFd;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -193,6 +194,9 @@ fn serve(Options { setup, command, .. }: &Options) -> Result<u8, String> {
                 break Ok(0);
             }
             Ok(_) => {}
+            // No event announces a daemon on the host, so the wait has a limit.
+            Err(error) if error.kind() == ErrorKind::WouldBlock => signals.wait(listener.as_fd(), host::INTERVAL),
+            // The request is still pending, for example for lack of descriptors, and would end a wait at once.
             Err(_) => std::thread::sleep(POLL),
         }
     };
