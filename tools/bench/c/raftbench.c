@@ -1,32 +1,35 @@
 /*
- * raftbench ID ADDRESS ADDRESS ADDRESS DIRECTORY [SECONDS OUTSTANDING...] - one of three servers of libraft.
+ * raftbench ID IP IP IP DIRECTORY - one of three servers of libraft.
  *
- * ID is from 1 to 3 and selects the server's own ADDRESS, which is IP:PORT. DIRECTORY must exist and be empty.
- * Without SECONDS, the server prints "ready" once it listens, and runs until it is killed.
+ * ID is from 1 to 3 and selects the server's own IP. DIRECTORY must exist and be empty. Servers 2 and 3 print "ready"
+ * once they listen. Start server 1 after that: it prints "ready" once it leads. Each server then answers its standard
+ * input as updates.h describes.
  *
- * With SECONDS, it becomes the leader and sends updates, so start it after the others. For each OUTSTANDING, it keeps
- * that many updates in flight for SECONDS, and prints a line of JSON. The state, the update, the loop and the output
- * are those of evensong-updatebench.
+ * Only the leader of libraft accepts updates. A follower therefore forwards each over a TCP connection of its own, and
+ * the leader confirms it with one byte when it has applied it.
  */
+#include <fcntl.h>
 #include <raft.h>
 #include <raft/uv.h>
 
-#include "bench.h"
+#include "updates.h"
 
 #define SERVERS 3
-#define UPDATE_SIZE 100
-#define OUTSTANDING_MAX 4096
-#define WARM_UP_SECONDS 0.1
-/* Until it leads, the sender has a shorter election timeout than libraft's default, so that it wins the election. */
+#define LEADER 1
+#define RAFT_PORT 9000
+#define FORWARDING_PORT 9001
+/* Until it leads, server 1 has a shorter election timeout than libraft's default, so that it wins the election. */
 #define CANDIDATE_TIMEOUT_MS 100
 #define DEFAULT_TIMEOUT_MS 1000
 /* A snapshot is taken after as many updates as in etcd. libraft's default of 1024 would lower its rate. */
 #define SNAPSHOT_INTERVAL 100000
 
-struct update {
-	struct raft_apply request;
-	double started;
-	enum { UNUSED, IN_FLIGHT } state;
+/* The leader's end of a follower's connection. */
+struct forwarder {
+	uv_tcp_t connection;
+	/* The bytes that have arrived of the next update. */
+	char update[UPDATE_SIZE];
+	size_t len;
 };
 
 static const struct bench_options bench = { .program = "raftbench" };
@@ -34,16 +37,22 @@ static struct uv_loop_s loop;
 static struct raft server;
 /* The state: a value that each update replaces. */
 static char value[UPDATE_SIZE];
-static struct update updates[OUTSTANDING_MAX];
-static int in_flight;
-/* The seconds that each update of the current measurement took. */
-static double *times;
-static size_t time_count, time_capacity;
+static int own_id;
+static struct sockaddr_in forwarding_address;
+static uv_tcp_t to_leader;
+static int is_connected;
+static int has_input;
 
 static void must(const char *call, int status)
 {
 	if (status != 0)
 		bench_fail(&bench, "%s: %s: %s", call, raft_strerror(status), raft_errmsg(&server));
+}
+
+static void must_uv(const char *call, ssize_t status)
+{
+	if (status < 0)
+		bench_fail(&bench, "%s: %s", call, uv_strerror((int)status));
 }
 
 static void *allocated(void *memory)
@@ -91,18 +100,19 @@ static int restore(struct raft_fsm *fsm, struct raft_buffer *buffer)
 	return status;
 }
 
-static void start_server(int id, char **addresses, const char *directory)
+static void create_server(char **ips, const char *directory)
 {
 	static struct raft_fsm fsm = { .version = 1, .apply = apply, .snapshot = snapshot, .restore = restore };
 	static struct raft_uv_transport transport;
 	static struct raft_io io;
+	static char addresses[SERVERS][64];
 	struct raft_configuration configuration;
 
-	if (uv_loop_init(&loop) != 0)
-		bench_fail(&bench, "uv_loop_init has failed");
+	for (int at = 0; at < SERVERS; at++)
+		snprintf(addresses[at], sizeof(addresses[at]), "%s:%d", ips[at], RAFT_PORT);
 	must("raft_uv_tcp_init", raft_uv_tcp_init(&transport, &loop));
 	must("raft_uv_init", raft_uv_init(&io, &loop, directory, &transport));
-	must("raft_init", raft_init(&server, &io, &fsm, id, addresses[id - 1]));
+	must("raft_init", raft_init(&server, &io, &fsm, own_id, addresses[own_id - 1]));
 	raft_set_snapshot_threshold(&server, SNAPSHOT_INTERVAL);
 	raft_configuration_init(&configuration);
 	for (int at = 0; at < SERVERS; at++)
@@ -111,124 +121,200 @@ static void start_server(int id, char **addresses, const char *directory)
 	raft_configuration_close(&configuration);
 }
 
-static void wait_until_leader(void)
+static void run_loop_once(void)
 {
-	double deadline = bench_now() + BENCH_DRAIN_SECONDS;
+	uv_run(&loop, UV_RUN_ONCE);
+}
 
-	while (raft_state(&server) != RAFT_LEADER) {
-		if (bench_now() > deadline)
-			bench_fail(&bench, "this server has not become the leader within %.0f s", BENCH_DRAIN_SECONDS);
-		uv_run(&loop, UV_RUN_ONCE);
-	}
+/* The socket's buffer has space for all updates that a follower of the benchmark has in flight. */
+static void send_now(uv_tcp_t *connection, char *data, unsigned len)
+{
+	uv_buf_t buffer = uv_buf_init(data, len);
+
+	if (uv_try_write((uv_stream_t *)connection, &buffer, 1) != (int)len)
+		bench_fail(&bench, "the connection between a follower and the leader is full or closed");
 }
 
 static void on_applied(struct raft_apply *request, int status, void *result)
 {
-	struct update *update = request->data;
+	struct forwarder *forwarder = request->data;
+	char confirmation = 1;
 
 	(void)result;
 	must("an update", status);
-	if (time_count == time_capacity) {
-		time_capacity = 2 * time_capacity + 4096;
-		times = allocated(realloc(times, time_capacity * sizeof(*times)));
-	}
-	times[time_count++] = bench_now() - update->started;
-	update->state = UNUSED;
-	in_flight--;
+	free(request);
+	if (forwarder == NULL)
+		updates_succeeded();
+	else
+		send_now(&forwarder->connection, &confirmation, 1);
 }
 
-static void start_update(struct update *update)
+/* `forwarder` is NULL for an update of the leader itself. */
+static void propose(const char *update, struct forwarder *forwarder)
 {
-	struct raft_buffer buffer = { .len = UPDATE_SIZE };
-
-	update->started = bench_now();
-	update->state = IN_FLIGHT;
-	update->request.data = update;
-	in_flight++;
+	struct raft_apply *request = allocated(calloc(1, sizeof(*request)));
 	/* libraft frees the buffer. */
-	buffer.base = allocated(raft_malloc(buffer.len));
-	memset(buffer.base, 7, buffer.len);
-	must("raft_apply", raft_apply(&server, &update->request, &buffer, 1, on_applied));
+	struct raft_buffer buffer = { .base = allocated(raft_malloc(UPDATE_SIZE)), .len = UPDATE_SIZE };
+
+	memcpy(buffer.base, update, UPDATE_SIZE);
+	request->data = forwarder;
+	must("raft_apply", raft_apply(&server, request, &buffer, 1, on_applied));
 }
 
-/* Keeps `outstanding` updates in flight for `seconds`, and waits for the last ones. Fills `times`. */
-static void send_updates(int outstanding, double seconds)
+static void provide_buffer(uv_handle_t *connection, size_t suggested, uv_buf_t *buffer)
 {
-	double start = bench_now();
+	static char space[1 << 16];
 
-	time_count = 0;
-	do {
-		for (int at = 0; at < outstanding; at++)
-			if (updates[at].state == UNUSED)
-				start_update(&updates[at]);
-		uv_run(&loop, UV_RUN_ONCE);
-	} while (bench_now() - start < seconds);
-	while (in_flight > 0)
-		uv_run(&loop, UV_RUN_ONCE);
+	(void)connection, (void)suggested;
+	*buffer = uv_buf_init(space, sizeof(space));
 }
 
-static int compare_times(const void *left, const void *right)
+static void on_forwarded(uv_stream_t *connection, ssize_t count, const uv_buf_t *buffer)
 {
-	double first = *(const double *)left, second = *(const double *)right;
+	struct forwarder *forwarder = connection->data;
 
-	return (first > second) - (first < second);
+	if (count < 0)
+		uv_read_stop(connection);
+	for (ssize_t at = 0; at < count; at++) {
+		forwarder->update[forwarder->len++] = buffer->base[at];
+		if (forwarder->len == UPDATE_SIZE) {
+			forwarder->len = 0;
+			propose(forwarder->update, forwarder);
+		}
+	}
 }
 
-static void print_result(int outstanding, double seconds)
+static void on_follower(uv_stream_t *listener, int status)
 {
-	double start, per_second;
+	struct forwarder *forwarder = allocated(calloc(1, sizeof(*forwarder)));
+	uv_stream_t *connection = (uv_stream_t *)&forwarder->connection;
 
-	send_updates(outstanding, WARM_UP_SECONDS);
-	start = bench_now();
-	send_updates(outstanding, seconds);
-	per_second = (double)time_count / (bench_now() - start);
-	qsort(times, time_count, sizeof(*times), compare_times);
-	printf("{\"outstanding\": %d, \"p50_us\": %.1f, \"per_second\": %.1f}\n", outstanding,
-	       times[time_count / 2] * 1e6, per_second);
+	must_uv("listen", status);
+	must_uv("uv_tcp_init", uv_tcp_init(&loop, &forwarder->connection));
+	connection->data = forwarder;
+	must_uv("uv_accept", uv_accept(listener, connection));
+	must_uv("uv_tcp_nodelay", uv_tcp_nodelay(&forwarder->connection, 1));
+	must_uv("uv_read_start", uv_read_start(connection, provide_buffer, on_forwarded));
 }
 
-static double number(const char *name, const char *text, double least, double most)
+static void lead(void)
 {
-	char *end;
-	double parsed = strtod(text, &end);
-	int is_number = end != text && *end == '\0';
-	int is_in_range = parsed >= least && parsed <= most;
+	static uv_tcp_t listener;
+	double deadline = bench_now() + BENCH_DRAIN_SECONDS;
 
-	if (!is_number || !is_in_range)
-		bench_fail(&bench, "%s is %s: expected a number from %g to %g", name, text, least, most);
-	return parsed;
-}
-
-static void follow(void)
-{
-	must("raft_start", raft_start(&server));
-	puts("ready");
-	uv_run(&loop, UV_RUN_DEFAULT);
-}
-
-/* `windows` has the numbers of outstanding updates, and ends with NULL. */
-static void lead(double seconds, char **windows)
-{
+	must_uv("uv_tcp_init", uv_tcp_init(&loop, &listener));
+	must_uv("uv_tcp_bind", uv_tcp_bind(&listener, (struct sockaddr *)&forwarding_address, 0));
+	must_uv("uv_listen", uv_listen((uv_stream_t *)&listener, SERVERS, on_follower));
 	raft_set_election_timeout(&server, CANDIDATE_TIMEOUT_MS);
 	must("raft_start", raft_start(&server));
-	wait_until_leader();
+	while (raft_state(&server) != RAFT_LEADER) {
+		if (bench_now() > deadline)
+			bench_fail(&bench, "this server has not become the leader within %.0f s", BENCH_DRAIN_SECONDS);
+		run_loop_once();
+	}
 	raft_set_election_timeout(&server, DEFAULT_TIMEOUT_MS);
-	for (; *windows != NULL; windows++)
-		print_result((int)number("OUTSTANDING", *windows, 1, OUTSTANDING_MAX), seconds);
+}
+
+static void on_confirmed(uv_stream_t *connection, ssize_t count, const uv_buf_t *buffer)
+{
+	(void)connection, (void)buffer;
+	must_uv("the connection to the leader", count);
+	for (ssize_t at = 0; at < count; at++)
+		updates_succeeded();
+}
+
+static void on_connected(uv_connect_t *request, int status)
+{
+	must_uv("the connection to the leader", status);
+	must_uv("uv_tcp_nodelay", uv_tcp_nodelay(&to_leader, 1));
+	must_uv("uv_read_start", uv_read_start(request->handle, provide_buffer, on_confirmed));
+	is_connected = 1;
+}
+
+/* The leader starts last, so a follower connects with its first update, which is part of a warm-up. */
+static void connect_to_leader(void)
+{
+	static uv_connect_t request;
+	const struct sockaddr *address = (struct sockaddr *)&forwarding_address;
+
+	must_uv("uv_tcp_init", uv_tcp_init(&loop, &to_leader));
+	must_uv("uv_tcp_connect", uv_tcp_connect(&request, &to_leader, address, on_connected));
+	while (!is_connected)
+		run_loop_once();
+}
+
+static void start_update(int outstanding)
+{
+	char update[UPDATE_SIZE];
+
+	(void)outstanding;
+	memset(update, 7, sizeof(update));
+	if (own_id == LEADER) {
+		propose(update, NULL);
+		return;
+	}
+	if (!is_connected)
+		connect_to_leader();
+	send_now(&to_leader, update, sizeof(update));
+}
+
+static void check_leader(void)
+{
+	raft_id leader;
+	const char *address;
+
+	raft_leader(&server, &leader, &address);
+	if (leader != LEADER)
+		bench_fail(&bench, "this server does not have server %d as its leader", LEADER);
+}
+
+static void on_input(uv_poll_t *input, int status, int events)
+{
+	(void)events;
+	must_uv("standard input", status);
+	uv_poll_stop(input);
+	has_input = 1;
+}
+
+/* Runs the server until its standard input ends. */
+static void answer_input(void)
+{
+	static const struct updates_member member = { &bench, start_update, run_loop_once, check_leader };
+	static uv_poll_t input;
+	int flags = fcntl(STDIN_FILENO, F_GETFL);
+
+	must_uv("standard input", uv_poll_init(&loop, &input, STDIN_FILENO));
+	/* libuv has made the descriptor non-blocking, but a line can arrive in parts. */
+	fcntl(STDIN_FILENO, F_SETFL, flags);
+	/* A line in the stream's buffer would not wake the loop. */
+	setvbuf(stdin, NULL, _IONBF, 0);
+	do {
+		has_input = 0;
+		must_uv("uv_poll_start", uv_poll_start(&input, UV_READABLE, on_input));
+		while (!has_input)
+			run_loop_once();
+	} while (updates_answer(&member));
 }
 
 int main(int argc, char **argv)
 {
-	if (argc < 6 || argc == 7)
-		bench_fail(&bench, "the arguments are ID ADDRESS ADDRESS ADDRESS DIRECTORY [SECONDS OUTSTANDING...]");
+	if (argc != 6)
+		bench_fail(&bench, "the arguments are ID IP IP IP DIRECTORY");
+	own_id = atoi(argv[1]);
+	if (own_id < 1 || own_id > SERVERS)
+		bench_fail(&bench, "ID is %s: expected a number from 1 to %d", argv[1], SERVERS);
+	must_uv("the first IP", uv_ip4_addr(argv[2], FORWARDING_PORT, &forwarding_address));
 	/* A server must survive a write to a peer that has ended. */
 	signal(SIGPIPE, SIG_IGN);
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	start_server((int)number("ID", argv[1], 1, SERVERS), &argv[2], argv[5]);
-	if (argc == 6)
-		follow();
+	must_uv("uv_loop_init", uv_loop_init(&loop));
+	create_server(&argv[2], argv[5]);
+	if (own_id == LEADER)
+		lead();
 	else
-		lead(number("SECONDS", argv[6], 0.001, 86400), &argv[7]);
+		must("raft_start", raft_start(&server));
+	puts("ready");
+	answer_input();
 	/* Not exit(), because libuv's threads may still be writing. */
 	_exit(0);
 }

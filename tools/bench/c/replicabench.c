@@ -1,21 +1,22 @@
 /*
- * replicabench SECONDS NAME - the rate of pipelined updates through libevensong_replica, as one line of JSON.
+ * replicabench [-d DIRECTORY] NAME [OUTSTANDING SECONDS] - one replica on libevensong_replica.
  *
- * It has the state, the update and the loop of `evensong-updatebench replica --outstanding 512`, and joins the replicas
- * of `evensong-updatebench hold`.
+ * It waits for a replica on every node. With OUTSTANDING, it then measures that load. Otherwise it prints "ready", and
+ * answers its standard input as updates.h describes. The state and the update are those of evensong-updatebench, so
+ * the two programs can share a group.
  */
 #include <evensong/replica.h>
 
-#include "bench.h"
+#include "updates.h"
 
-#define WINDOW 512
-#define WARM_UP_SECONDS 0.1
+#define READY_TIMEOUT_MS 60000
+#define USAGE "the arguments are [-d DIRECTORY] NAME [OUTSTANDING SECONDS]"
 
 static const struct bench_options bench = { .program = "replicabench" };
+static evensong_replica_handle_t handle;
 /* The state: a value that each update replaces. */
-static char value[100];
+static char value[UPDATE_SIZE];
 static size_t value_len;
-static int outstanding;
 
 static void must(cs_error_t error)
 {
@@ -28,7 +29,8 @@ static int restore(void *context, const void *data, size_t len)
 	(void)context;
 	if (len > sizeof(value))
 		return -1;
-	memcpy(value, data, value_len = len);
+	memcpy(value, data, len);
+	value_len = len;
 	return 0;
 }
 
@@ -54,45 +56,59 @@ static void on_done(void *context, cs_error_t error, const void *result, size_t 
 {
 	(void)context, (void)result, (void)len, (void)argument;
 	must(error);
-	outstanding--;
+	updates_succeeded();
 }
 
-static void drain(evensong_replica_handle_t handle, int left)
+/* A writer that awaits each update uses the blocking call, as an application would. */
+static void start_update(int outstanding)
 {
-	while (outstanding > left)
-		must(evensong_replica_dispatch(handle, CS_DISPATCH_ONE));
-}
-
-/* Starts WINDOW updates, and for `seconds` another for each that succeeds. Returns the updates per second. */
-static double send_updates(evensong_replica_handle_t handle, double seconds)
-{
-	double start = bench_now();
-	char update[sizeof(value)];
-	uint64_t count;
+	char update[UPDATE_SIZE];
 
 	memset(update, 7, sizeof(update));
-	for (count = 0; bench_now() - start < seconds; count++) {
+	if (outstanding > 1) {
 		must(evensong_replica_submit(handle, update, sizeof(update), on_done, NULL));
-		outstanding++;
-		drain(handle, WINDOW - 1);
+		return;
 	}
-	drain(handle, 0);
-	return (double)count / (bench_now() - start);
+	must(evensong_replica_update(handle, update, sizeof(update), NULL, 0, NULL));
+	updates_succeeded();
+}
+
+static void dispatch(void)
+{
+	must(evensong_replica_dispatch(handle, CS_DISPATCH_ONE));
+}
+
+static void wait_until_ready(void)
+{
+	must(evensong_replica_wait_ready(handle, READY_TIMEOUT_MS));
 }
 
 int main(int argc, char **argv)
 {
+	static const struct updates_member member = { &bench, start_update, dispatch, wait_until_ready };
 	evensong_replica_options_t options = { .size = sizeof(options), .apply = apply, .snapshot = snapshot,
-		.restore = restore, .loss = accept_loss };
-	double seconds = argc == 3 ? atof(argv[1]) : 0;
-	evensong_replica_handle_t handle;
+		.restore = restore, .loss = accept_loss, .flags = EVENSONG_REPLICA_START_WITH_ALL };
+	int option;
+	int operands;
 
-	if (!(seconds > 0))
-		bench_fail(&bench, "the arguments are SECONDS NAME");
-	must(evensong_replica_initialize(&handle, argv[2], &options));
-	must(evensong_replica_wait_ready(handle, 60000));
-	send_updates(handle, WARM_UP_SECONDS);
-	printf("{\"per_second\": %f}\n", send_updates(handle, seconds));
+	while ((option = getopt(argc, argv, "d:")) != -1) {
+		if (option != 'd')
+			bench_fail(&bench, USAGE);
+		options.directory = optarg;
+	}
+	operands = argc - optind;
+	if (operands != 1 && operands != 3)
+		bench_fail(&bench, USAGE);
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	must(evensong_replica_initialize(&handle, argv[optind], &options));
+	wait_until_ready();
+	if (operands == 3) {
+		updates_measure(&member, atoi(argv[optind + 1]), atof(argv[optind + 2]));
+	} else {
+		puts("ready");
+		while (updates_answer(&member))
+			continue;
+	}
 	must(evensong_replica_finalize(handle));
 	return 0;
 }

@@ -8,7 +8,7 @@ use crate::table::short;
 pub const HEADING: &str = "advantage";
 
 /// Whether a larger result is better, as for a rate, and unlike a time, a size or a count of faults.
-fn more_is_better(row: &Row) -> bool {
+pub fn more_is_better(row: &Row) -> bool {
     match row.unit.as_str() {
         "msg/s" | "MB/s" | "Mbit/s" => true,
         "%" => !row.name.ends_with("packets dropped"),

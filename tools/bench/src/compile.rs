@@ -26,7 +26,7 @@ pub const OLD_EVS: [(&str, u32, &str, &str); 2] =
 /// The build of evsbench that speaks the IPC protocol of the statically linked clients of 2005.
 pub const STATIC_EVS: &str = "evsbench-static";
 
-/// The program that needs libevensong_replica, which a baseline build may lack.
+/// The program that needs libevensong_replica.
 pub const REPLICA: &str = "replicabench";
 
 /// The program that needs all libraries of corosync 3.
@@ -35,10 +35,11 @@ pub const CALLS: &str = "callbench";
 /// The benchmark's client for the Rust crate and for etcd.
 pub const RUST_CLIENT: &str = "evensong-updatebench";
 
-/// Builds [`RUST_CLIENT`] with optimization.
+/// Builds [`RUST_CLIENT`] with optimization. That can take minutes, which no estimate includes, so cargo shows its
+/// progress.
 pub fn rust_client() -> Result<PathBuf, String> {
     let mut cargo = std::process::Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["build", "-q", "--release", "-p", env!("CARGO_PKG_NAME"), "--bin", RUST_CLIENT]);
+    cargo.args(["build", "--release", "-p", env!("CARGO_PKG_NAME"), "--bin", RUST_CLIENT]);
     let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status();
     if !status.map_err(|e| format!("cargo: {e}"))?.success() {
         return Err(format!("cargo could not build {RUST_CLIENT}; see its errors above"));

@@ -88,7 +88,7 @@ struct Cli {
     bulk: bool,
     #[command(flatten)]
     variation: everyday::Variation,
-    /// Also measure this build in setups, everyday, calls, evs and zc: the target/stage of another checkout
+    /// Also measure this build in setups, everyday, calls, evs, zc and replica: the target/stage of another checkout
     #[arg(long, value_name = "DIR")]
     baseline: Option<PathBuf>,
     /// In replica, put the data of the cases on disk below this directory [default: target in the source tree]
@@ -377,9 +377,6 @@ fn compile_programs(root: &Path, session: &Session, build: Build, names: &[&str]
     let Some(usr) = session.side(build).ok().and_then(Side::usr) else { return Ok(()) };
     let programs = &session.programs_of(build);
     for name in ["cpgbench"].iter().chain(names).filter(|name| !programs.join(name).exists()) {
-        if build == Build::Baseline && *name == compile::REPLICA {
-            continue;
-        }
         let headers = if *name == "plainloop" { Headers::System } else { Headers::Staged(usr) };
         compile::program(&root.join("tools/bench/c"), name, programs, headers)?;
     }

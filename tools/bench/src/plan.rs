@@ -74,6 +74,11 @@ pub enum Goal {
     ValueAtLeast(f64),
     /// An upper bound on the median of evensong's runs.
     ValueAtMost(f64),
+    /// The same with an aim.
+    CountAtMost {
+        must: f64,
+        aim: f64,
+    },
     /// Evensong's result must be zero in every run.
     Never,
 }

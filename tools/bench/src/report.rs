@@ -232,6 +232,7 @@ impl Row {
             }
             Goal::ValueAtLeast(must) => (format!(">= {must}"), self.ours.median.map(|v| v >= must)),
             Goal::ValueAtMost(must) => (format!("<= {must}"), self.ours.median.map(|v| v <= must)),
+            Goal::CountAtMost { must, aim } => (format!("<= {must} (aim {aim})"), self.ours.median.map(|v| v <= must)),
             Goal::Never => {
                 ("0 in every run".to_owned(), self.ours.median.map(|_| self.ours.values.iter().all(|v| *v == 0.0)))
             }

@@ -32,7 +32,7 @@ const SIZES: [usize; 2] = [64, 1400];
 const SNAPSHOT_BYTES: usize = 100_000_000;
 /// The message size at which the ring's bulk throughput is measured, as the reference for a snapshot transfer.
 const BULK: usize = 262_144;
-/// The updates in flight while pipelining. `replicabench.c` has the same number.
+/// The updates in flight while pipelining.
 const WINDOW: usize = 512;
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -167,13 +167,17 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
 /// The sender uses libevensong_replica or the crate. The other two replicas are the same in both cases.
 fn updates_from_c(session: &Session, target: &Target, extent: Extent, report: &mut Report) -> Result<(), String> {
     let mut rows = [Row::new(SPEC.key, "512 pipelined updates of 100 B from C", "msg/s", "Rust")];
-    let in_c = format!("{REPLICA} {}", extent.seconds);
-    let in_rust = format!("{RUST_CLIENT} replica --seconds {} --outstanding {WINDOW}", extent.seconds);
+    let seconds = extent.seconds;
     for _ in 0..extent.runs {
-        for (column, sender) in [(Column::Ours, &in_c), (Column::Reference, &in_rust)] {
+        for column in [Column::Ours, Column::Reference] {
             session.sample(&mut rows, column, report, || {
                 let (_replicas, name) = start_replicas(session, target, 0)?;
-                run(target, &format!("{sender} {name}"), &["per_second"])
+                let sender = if column == Column::Ours {
+                    format!("{REPLICA} {name} {WINDOW} {seconds}")
+                } else {
+                    format!("{RUST_CLIENT} replica {name} --seconds {seconds} --outstanding {WINDOW}")
+                };
+                run(target, &sender, &["per_second"])
             })?;
         }
     }

@@ -43,7 +43,7 @@ pub enum Section {
     Knet,
     /// the Rust crate beside libcpg, and replicated state beside etcd (part of --full and --publish only)
     Crate,
-    /// replicated state beside libraft and etcd, on disk and on tmpfs (part of --full and --publish only)
+    /// replicated state beside libraft, with and without delay and slow syncs (part of --full and --publish only)
     Replica,
     /// 3 to 16 nodes on links of 100 Mbit/s (part of --full and --publish only)
     Shaped,

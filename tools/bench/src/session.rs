@@ -179,6 +179,11 @@ impl Session {
     /// Checks a finished row against its goal, prints it and adds it to the report.
     pub fn add(&self, mut row: Row, goal: Goal, report: &mut Report) {
         row.judge(goal);
+        self.add_judged(row, report);
+    }
+
+    /// Prints a row that has its verdict, and adds it to the report.
+    pub fn add_judged(&self, row: Row, report: &mut Report) {
         if !row.plot_only {
             self.screen.line(&format!("         {}", crate::table::summary(&row)));
         }

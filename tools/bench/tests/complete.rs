@@ -95,3 +95,33 @@ fn the_everyday_section_measures_a_varied_case_beside_the_baseline_and_the_limit
         assert!(row[build]["median"].as_f64().is_some_and(|ms| ms >= 6.0), "{row}");
     }
 }
+
+#[test]
+fn the_replica_section_gives_every_system_the_delay_and_the_slow_sync() {
+    if evensong_lab::lab::Lab::new(1).is_none() {
+        return;
+    }
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-replica");
+    let stage = root().join("target/stage");
+    let case = ["--only", "replica", "--case", "sync 1 ms", "--sched", "other"];
+    let done = bench(&directory, &[&case[..], &["--baseline", &stage.to_string_lossy()]].concat());
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    let report: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(directory.join("bench.json")).expect("a report")).expect("JSON");
+    let [leader, packets, follower, all, pipelined] = &report["rows"].as_array().expect("rows")[..] else {
+        panic!("not five rows: {report}")
+    };
+    let mut columns = vec!["ours", "baseline"];
+    if leader["reference_name"] == "libraft" {
+        columns.push("reference");
+        // An update of a follower first travels to the leader, and so has four delays.
+        assert!(follower["reference"]["median"].as_f64() >= Some(2000.0), "{report}");
+    } else {
+        evensong_lab::skipped("libraft is not installed (`make deps COROSYNC=1` installs it)");
+    }
+    for (row, least) in [(leader, 1500.0), (follower, 1500.0), (all, 1500.0), (packets, 2.0), (pipelined, 1.0)] {
+        for column in &columns {
+            assert!(row[column]["median"].as_f64() >= Some(least), "{column}: {row}");
+        }
+    }
+}

@@ -1,4 +1,4 @@
-//! The client of the sections `replica` and `crate`, on three nodes.
+//! The Rust client of the benchmark, on three nodes.
 
 use std::time::Duration;
 

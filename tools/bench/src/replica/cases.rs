@@ -1,232 +1,236 @@
-//! The cases of the `replica` section, and the rows and goals that compare their results.
+//! The cases of the `replica` section, and their goals.
 
+use std::time::Duration;
+
+use crate::advantage::more_is_better;
 use crate::plan::Goal;
-use crate::report::{Column, Row, Samples};
+use crate::report::Row;
 
-pub const KEY: &str = "replica";
+/// No result may be worse than that of the `--baseline` build by more than this fraction.
+const REGRESSION_MAX: f64 = 0.1;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum System {
-    Evensong,
-    Libraft,
-    Etcd,
-}
-
-impl System {
-    pub fn name(self) -> &'static str {
-        match self {
-            System::Evensong => "evensong",
-            System::Libraft => "libraft",
-            System::Etcd => "etcd",
-        }
-    }
-}
-
-/// Where a system keeps its log.
+/// Where the members keep their logs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Storage {
     Disk,
-    Tmpfs,
+    /// On tmpfs, with syncs that take this time.
+    SlowSync(Duration),
+    /// Evensong has no log. A peer always keeps one, which is then on tmpfs.
     NoDirectory,
 }
 
-impl Storage {
-    fn name(self) -> &'static str {
-        match self {
-            Storage::Disk => "on disk",
-            Storage::Tmpfs => "on tmpfs",
-            Storage::NoDirectory => "without a directory",
-        }
-    }
-
-    /// The storage of the peers that evensong is compared with. They always keep a log.
-    fn of_peers(self) -> Storage {
-        match self {
-            Storage::Disk => Storage::Disk,
-            Storage::Tmpfs | Storage::NoDirectory => Storage::Tmpfs,
-        }
-    }
+/// The conditions that all systems get, and the cases that one group of each system runs under them.
+pub struct Setting {
+    /// The delay of each direction of a link.
+    pub delay: Duration,
+    pub storage: Storage,
+    pub cases: &'static [Case],
 }
 
+/// The writers of a case. Node 1 is the leader of libraft and etcd; evensong has no leader.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Load {
-    Single,
+    Leader,
+    Follower,
+    AllThree,
     Pipelined,
 }
 
-impl Load {
-    pub const ALL: [Load; 2] = [Load::Single, Load::Pipelined];
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Metric {
+    Time,
+    Rate,
+    Packets,
+}
 
+/// One row of the section.
+pub struct Case {
+    pub load: Load,
+    metric: Metric,
+    goal: Goal,
+}
+
+/// The results of one load.
+#[derive(Clone, Copy)]
+pub struct Outcome {
+    /// The median time of an update. For several writers, it is the mean of their medians.
+    pub time_us: f64,
+    pub per_second: f64,
+    /// Only the switch of a network with delay counts packets.
+    pub packets_per_update: Option<f64>,
+}
+
+pub const SETTINGS: [Setting; 4] = [
+    Setting {
+        delay: Duration::from_micros(250),
+        storage: Storage::SlowSync(Duration::from_millis(1)),
+        cases: &[
+            time(Load::Leader, 1.2, 1.1),
+            Case { load: Load::Leader, metric: Metric::Packets, goal: Goal::CountAtMost { must: 5.0, aim: 4.0 } },
+            time(Load::Follower, 0.9, 0.8),
+            time(Load::AllThree, 1.0, 0.8),
+            rate(1.7, 3.0),
+        ],
+    },
+    Setting {
+        delay: Duration::from_millis(1),
+        storage: Storage::SlowSync(Duration::from_millis(5)),
+        cases: &[time(Load::Leader, 1.15, 1.0), time(Load::Follower, 0.9, 0.75)],
+    },
+    Setting {
+        delay: Duration::ZERO,
+        storage: Storage::Disk,
+        cases: &[time(Load::Leader, 2.2, 1.7), without_goal(Load::AllThree, Metric::Time), rate(1.3, 2.0)],
+    },
+    Setting {
+        delay: Duration::ZERO,
+        storage: Storage::NoDirectory,
+        cases: &[
+            time(Load::Leader, 2.5, 1.5),
+            without_goal(Load::AllThree, Metric::Time),
+            without_goal(Load::Pipelined, Metric::Rate),
+        ],
+    },
+];
+
+const fn time(load: Load, must: f64, aim: f64) -> Case {
+    Case { load, metric: Metric::Time, goal: Goal::RatioAtMost { must, aim } }
+}
+
+const fn rate(must: f64, aim: f64) -> Case {
+    Case { load: Load::Pipelined, metric: Metric::Rate, goal: Goal::RatioAtLeast { must, aim } }
+}
+
+/// A case that only the baseline limits.
+const fn without_goal(load: Load, metric: Metric) -> Case {
+    Case { load, metric, goal: Goal::None }
+}
+
+impl Setting {
+    pub fn name(&self) -> String {
+        let milliseconds = |time: Duration| time.as_micros() as f64 / 1e3;
+        let delay =
+            if self.delay.is_zero() { "no delay".to_owned() } else { format!("delay {} ms", milliseconds(self.delay)) };
+        match self.storage {
+            Storage::Disk => format!("{delay}, disk"),
+            Storage::SlowSync(time) => format!("{delay}, sync {} ms", milliseconds(time)),
+            Storage::NoDirectory => format!("{delay}, no directory"),
+        }
+    }
+
+    /// An update must reach another node, be synced there, and be acknowledged. A shorter time shows that a system has
+    /// bypassed the delay or the slow sync, for example with another system call.
+    pub fn check_applied(&self, outcome: Outcome) -> Result<(), String> {
+        let mut least = 2 * self.delay;
+        if let Storage::SlowSync(time) = self.storage {
+            least += time;
+        }
+        let least_us = least.as_micros() as f64;
+        if outcome.time_us < least_us {
+            return Err(format!(
+                "an update took {:.0} us, but two delays and a sync take {least_us} us: see whether slowsync.c covers \
+                 this system's sync",
+                outcome.time_us
+            ));
+        }
+        Ok(())
+    }
+}
+
+impl Load {
+    /// The nodes that write.
+    pub fn writers(self) -> &'static [usize] {
+        match self {
+            Load::Leader | Load::Pipelined => &[1],
+            Load::Follower => &[2],
+            Load::AllThree => &[1, 2, 3],
+        }
+    }
+
+    /// The updates that each writer keeps in flight.
     pub fn outstanding(self) -> usize {
         match self {
-            Load::Single => 1,
+            Load::Leader | Load::Follower | Load::AllThree => 1,
             Load::Pipelined => 64,
         }
     }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Load::Single => "one update",
-            Load::Pipelined => "64 outstanding",
-        }
-    }
-
-    /// The key of its figure in a client's line of JSON.
-    pub fn field(self) -> &'static str {
-        match self {
-            Load::Single => "p50_us",
-            Load::Pipelined => "per_second",
-        }
-    }
-
-    fn unit(self) -> &'static str {
-        match self {
-            Load::Single => "us",
-            Load::Pipelined => "msg/s",
-        }
-    }
-}
-
-/// A system on one kind of storage, and its results so far.
-pub struct Case {
-    pub system: System,
-    pub storage: Storage,
-    /// A row for each of [`Load::ALL`], whose samples are in [`Case::column`].
-    pub rows: [Row; 2],
 }
 
 impl Case {
-    /// All cases, in the order in which their runs alternate.
-    pub fn all() -> Vec<Case> {
-        let mut cases = Vec::new();
-        for storage in [Storage::Disk, Storage::Tmpfs] {
-            cases.extend([System::Evensong, System::Libraft, System::Etcd].map(|system| Case::new(system, storage)));
-        }
-        cases.push(Case::new(System::Evensong, Storage::NoDirectory));
-        cases
+    /// The name of its row, which `--case` matches.
+    pub fn name(&self, setting: &Setting) -> String {
+        let work = match (self.metric, self.load) {
+            (Metric::Packets, _) => "packets for each serial update",
+            (_, Load::Leader) => "one writer at the leader",
+            (_, Load::Follower) => "one writer at a follower",
+            (_, Load::AllThree) => "all three write",
+            (_, Load::Pipelined) => "64 outstanding",
+        };
+        format!("{}: {work}", setting.name())
     }
 
-    fn new(system: System, storage: Storage) -> Case {
-        let reference = if system == System::Evensong { "" } else { system.name() };
-        let row = |load: Load| Row::new(KEY, &format!("{} {}", load.name(), storage.name()), load.unit(), reference);
-        Case { system, storage, rows: Load::ALL.map(row) }
-    }
-
-    /// The name that `--case` matches.
-    pub fn name(&self) -> String {
-        format!("{} {}", self.system.name(), self.storage.name())
-    }
-
-    pub fn column(&self) -> Column {
-        match self.system {
-            System::Evensong => Column::Ours,
-            System::Libraft | System::Etcd => Column::Reference,
+    pub fn unit(&self) -> &'static str {
+        match self.metric {
+            Metric::Time => "us",
+            Metric::Rate => "msg/s",
+            Metric::Packets => "",
         }
     }
 
-    fn peer_samples(&self, load: Load) -> &Samples {
-        &self.rows[load as usize].reference
-    }
-}
-
-/// The rows of the report: each result of evensong beside that of each peer, or alone if no peer has run.
-pub fn comparisons(cases: &[Case]) -> Vec<(Row, Goal)> {
-    let mut rows = Vec::new();
-    for ours in cases.iter().filter(|case| case.system == System::Evensong) {
-        let is_peer = |case: &&Case| case.system != System::Evensong && case.storage == ours.storage.of_peers();
-        let peers = Vec::from_iter(cases.iter().filter(is_peer));
-        for load in Load::ALL {
-            let alone = &ours.rows[load as usize];
-            if peers.is_empty() {
-                rows.push((alone.clone(), Goal::None));
-            }
-            for peer in &peers {
-                let mut row = alone.clone();
-                row.name = format!("{}, beside {}", alone.name, peer.name());
-                row.reference_name = peer.system.name().to_owned();
-                row.reference = peer.peer_samples(load).clone();
-                rows.push((row, goal(ours.storage, load, peer, &peers)));
-            }
+    pub fn value(&self, outcome: Outcome) -> Result<f64, String> {
+        match self.metric {
+            Metric::Time => Ok(outcome.time_us),
+            Metric::Rate => Ok(outcome.per_second),
+            Metric::Packets => outcome.packets_per_update.ok_or_else(|| "no count of the packets".to_owned()),
         }
     }
-    rows
-}
 
-/// The goals on disk apply to the better peer. The rows of both peers have them, which is the same condition.
-fn goal(storage: Storage, load: Load, peer: &Case, peers: &[&Case]) -> Goal {
-    match (storage, load, peer.system) {
-        (Storage::Disk, Load::Single, _) => Goal::RatioAtMost { must: 1.5, aim: 1.0 },
-        (Storage::Disk, Load::Pipelined, _) => Goal::RatioAtLeast { must: 3.0, aim: 8.0 },
-        (Storage::NoDirectory, Load::Single, System::Etcd) => goal_in_memory(peer, peers),
-        _ => Goal::None,
+    /// A row must meet the goal of its case, and must not fall behind the baseline, if there is one.
+    pub fn judge(&self, row: &mut Row) {
+        row.judge(self.goal);
+        let Some(ratio) = row.ours.ratio_to(&row.baseline) else { return };
+        let (bound, is_kept) = if more_is_better(row) {
+            (format!(">= {}", 1.0 - REGRESSION_MAX), ratio >= 1.0 - REGRESSION_MAX)
+        } else {
+            (format!("<= {}", 1.0 + REGRESSION_MAX), ratio <= 1.0 + REGRESSION_MAX)
+        };
+        if !is_kept || self.goal == Goal::None {
+            row.met = Some(is_kept);
+        }
+        if !row.goal.is_empty() {
+            row.goal += ", ";
+        }
+        row.goal += &format!("over baseline {bound}");
     }
-}
-
-/// The floor is etcd's time, and the aim is 1.5 times libraft's. A goal has one reference, so the aim is converted to a
-/// ratio to etcd's time.
-fn goal_in_memory(etcd: &Case, peers: &[&Case]) -> Goal {
-    let must = 1.0;
-    let libraft = peers.iter().find(|peer| peer.system == System::Libraft);
-    let ratio =
-        libraft.and_then(|libraft| libraft.peer_samples(Load::Single).ratio_to(etcd.peer_samples(Load::Single)));
-    let Some(ratio) = ratio else { return Goal::RatioAtMost { must, aim: must } };
-    let aim = (1.5 * ratio * 100.0).round() / 100.0;
-    Goal::RatioAtMost { must, aim: aim.min(must) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The judged rows for cases with these names, times of one update, and rates.
-    fn judged(results: &[(&str, f64, f64)]) -> Vec<Row> {
-        let mut cases = Vec::new();
-        for mut case in Case::all() {
-            let Some((_, time, rate)) = results.iter().find(|result| result.0 == case.name()) else { continue };
-            let column = case.column();
-            case.rows[0].column(column).push(*time);
-            case.rows[1].column(column).push(*rate);
-            cases.push(case);
-        }
-        let mut rows = Vec::new();
-        for (mut row, goal) in comparisons(&cases) {
-            row.judge(goal);
-            rows.push(row);
-        }
-        rows
+    fn is_met(case: Case, ours: f64, libraft: f64, baseline: f64) -> Option<bool> {
+        let mut row = Row::new("replica", "a case", case.unit(), "libraft");
+        row.ours.push(ours);
+        row.reference.push(libraft);
+        row.baseline.push(baseline);
+        case.judge(&mut row);
+        row.met
     }
 
     #[test]
-    fn on_disk_a_miss_against_the_better_peer_shows() {
-        let rows = judged(&[
-            ("evensong on disk", 800.0, 50e3),
-            ("libraft on disk", 500.0, 10e3),
-            ("etcd on disk", 900.0, 20e3),
-        ]);
-        let missed = Vec::from_iter(rows.iter().filter(|row| row.met != Some(true)).map(|row| &row.name));
-        assert_eq!(rows.len(), 4);
-        assert_eq!(
-            missed,
-            ["one update on disk, beside libraft on disk", "64 outstanding on disk, beside etcd on disk"]
-        );
+    fn a_row_must_meet_its_floor_and_keep_up_with_the_baseline() {
+        assert_eq!(is_met(time(Load::Leader, 1.2, 1.1), 109.0, 100.0, 100.0), Some(true));
+        assert_eq!(is_met(time(Load::Leader, 1.2, 1.1), 111.0, 100.0, 100.0), Some(false));
+        assert_eq!(is_met(time(Load::Leader, 1.2, 1.1), 121.0, 100.0, 200.0), Some(false));
+        assert_eq!(is_met(rate(1.3, 2.0), 200.0, 100.0, 100.0), Some(true));
+        assert_eq!(is_met(rate(1.3, 2.0), 89.0, 10.0, 100.0), Some(false));
+        assert_eq!(is_met(without_goal(Load::AllThree, Metric::Time), 100.0, 1.0, 100.0), Some(true));
     }
 
     #[test]
-    fn without_a_directory_the_floor_is_etcd_on_tmpfs_and_the_aim_follows_libraft() {
-        let rows = judged(&[
-            ("evensong without a directory", 300.0, 1.0),
-            ("etcd on disk", 900.0, 1.0),
-            ("libraft on tmpfs", 80.0, 1.0),
-            ("etcd on tmpfs", 240.0, 1.0),
-        ]);
-        let goals = Vec::from_iter(rows.iter().filter(|row| row.met.is_some()).map(|row| (&*row.goal, row.ratio)));
-        assert_eq!(goals, [("ratio <= 1 (aim 0.5)", Some(1.25))]);
-    }
-
-    #[test]
-    fn without_peers_the_results_stand_alone() {
-        let rows = judged(&[("evensong on disk", 800.0, 50e3), ("etcd on tmpfs", 240.0, 1.0)]);
-        let results = Vec::from_iter(rows.iter().map(|row| (&*row.name, row.ours.median, &*row.reference_name)));
-        assert_eq!(results, [("one update on disk", Some(800.0), ""), ("64 outstanding on disk", Some(50e3), "")]);
+    fn an_update_that_is_faster_than_two_delays_and_a_sync_is_refused() {
+        let check = |time_us| SETTINGS[0].check_applied(Outcome { time_us, per_second: 1.0, packets_per_update: None });
+        assert!(check(1499.0).is_err());
+        assert_eq!(check(1500.0), Ok(()));
     }
 }

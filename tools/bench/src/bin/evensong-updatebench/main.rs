@@ -1,7 +1,7 @@
 //! The Rust client of the benchmark's sections `replica` and `crate`. It sends updates to evensong's `Replica` or to
 //! etcd, transfers a state, or floods a group.
 //!
-//! `tools/bench/c/raftbench.c` has the same loop for libraft, and prints the same lines of JSON.
+//! `tools/bench/c/updates.h` has the same loop for the C library and for libraft.
 
 mod etcd;
 mod flood;
