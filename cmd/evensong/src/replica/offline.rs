@@ -7,10 +7,11 @@ mod terminal;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Subcommand;
-use evensong_client::offline::{self, Recovery, Restore};
-use evensong_client::Daemon;
+use evensong_client::offline::{self, Backup, Recovery, Restore};
+use evensong_client::{Daemon, Stamp};
 use evensong_command::{complain, print, print_json, Failure};
 use nix::sys::resource::{getrlimit, setrlimit, Resource};
 
@@ -18,17 +19,22 @@ use self::terminal::{with_progress, Question};
 
 /// The exit status of `inspect` for damaged files.
 const DAMAGED: u8 = 3;
+/// The exit status of `backup` for a valid file that may lack updates.
+const UNCONFIRMED: u8 = 3;
 const ABSENT_NODES: &str = "Absent nodes must stay off, or have their directories wiped: \
                             out of reach, they could form a majority of their own.";
 
 #[derive(Subcommand)]
 pub enum Offline {
-    /// Write the state of a running or stopped replica to a new file
+    /// Write a replica's state to a new file; exits with 3 if that file may lack updates that have succeeded
     Backup {
         /// The replica's directory
         directory: PathBuf,
         /// The file to create
         file: PathBuf,
+        /// Wait this long for the replica to confirm that it is current
+        #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = crate::seconds)]
+        timeout: Duration,
     },
     /// Show and verify a backup or a replica's directory; exits with 3 if it is damaged
     Inspect {
@@ -64,7 +70,7 @@ pub enum Offline {
 pub fn run(command: Offline) -> Result<u8, Failure> {
     allow_many_files();
     match command {
-        Offline::Backup { directory, file } => backup(&directory, &file)?,
+        Offline::Backup { directory, file, timeout } => return backup(&directory, &file, timeout),
         Offline::Inspect { path, json } => return inspect(&path, json),
         Offline::Restore { file, directory, node, yes } => restore(&file, &directory, node, Question::unless(yes))?,
         Offline::Recover { directory, yes } => recover(&directory, Question::unless(yes))?,
@@ -84,18 +90,22 @@ fn failure(operation: String) -> impl Fn(io::Error) -> Failure {
     move |error| Failure::new(format!("Cannot {operation}: {error}"))
 }
 
-fn backup(directory: &Path, file: &Path) -> Result<(), Failure> {
-    let summary = with_progress(|progress| offline::backup(directory, file, progress));
-    let summary = summary.map_err(failure(format!("back up {directory:?}")))?;
-    print(&format!("Backed up the group {:?} up to {} in {file:?}.\n", summary.group, summary.applied));
+/// A stamp in the words of `evensong replica status`.
+fn place(stamp: Stamp) -> String {
+    format!("position {} of history {}", stamp.position, stamp.history)
+}
+
+fn backup(directory: &Path, file: &Path, timeout: Duration) -> Result<u8, Failure> {
+    let backup = with_progress(|progress| offline::backup(&Daemon::from_env(), directory, file, timeout, progress));
+    let Backup { summary, doubt, .. } = backup.map_err(failure(format!("back up {directory:?}")))?;
+    print(&format!("Backed up the group {:?} up to {} in {file:?}.\n", summary.group, place(summary.applied)));
+    let Some(doubt) = doubt else { return Ok(0) };
+    let mut warning = format!("The backup is valid, but may lack updates that have succeeded: {doubt}.\n");
     if summary.uncommitted > 0 {
-        complain(&format!(
-            "The backup lacks the last {} of the log's entries, because they are not known to be committed. Updates \
-             among them may have succeeded. Repeat the backup when the replica runs and has a majority.",
-            summary.uncommitted
-        ));
+        warning += &format!("Entries left out, because they are not known to be committed: {}\n", summary.uncommitted);
     }
-    Ok(())
+    complain(&format!("{warning}For a complete backup, use a node that `evensong replica status` shows as serving."));
+    Ok(UNCONFIRMED)
 }
 
 fn inspect(path: &Path, json: bool) -> Result<u8, Failure> {
@@ -123,11 +133,15 @@ fn restore(file: &Path, directory: &Path, node: Option<u32>, question: Question)
          The group loses all later updates.\n\
          All its replicas must be stopped, and each other node's directory must be restored too, emptied or renamed.\n\
          {ABSENT_NODES}\n",
-        summary.group, summary.applied
+        summary.group,
+        place(summary.applied)
     ));
     question.ask(&format!("Restore it for node {node}?"))?;
     with_progress(|progress| restore.commit(progress)).map_err(&failure)?;
-    print(&format!("Restored {directory:?} for node {node}. The group starts when every node runs a replica.\n"));
+    print(&format!(
+        "Restored {directory:?} for node {node}. The group starts when every node runs a replica.\n\
+         If a node is gone for good, now also run `evensong replica recover` on this directory.\n"
+    ));
     Ok(())
 }
 
@@ -145,7 +159,9 @@ fn recover(directory: &Path, question: Question) -> Result<(), Failure> {
          The group loses all updates that only other nodes have, even those that have succeeded.\n\
          Recover only one survivor: the one for which `evensong replica inspect` shows the greatest rank.\n\
          {ABSENT_NODES}\n",
-        summary.node, summary.group, summary.log_end
+        summary.node,
+        summary.group,
+        place(summary.log_end)
     ));
     question.ask("Let this replica go on alone?")?;
     recovery.commit().map_err(&failure)?;

@@ -3,7 +3,7 @@
 //! | floor | contents |
 //! |---|---|
 //! | `runtime` | [`Replica`] and its threads, which connect the floors below to the daemon and the clock |
-//! | `offline` | an operator's functions on a directory, which connect `disk` to paths and the clock |
+//! | `offline` | an operator's functions on a directory, which connect `disk` to paths, the clock and the daemon |
 //! | `protocol`, `disk` | the algorithm, and the files of a directory; neither imports the other |
 //! | `transfer` | how a member gets the state or the entries that it lacks |
 //! | `model` | the data that the floors above exchange: logs, reports, messages, and work for the disk |

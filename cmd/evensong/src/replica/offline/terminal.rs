@@ -80,7 +80,7 @@ fn follow(progress: &Progress, is_signalled: &AtomicBool, ended: &mpsc::Receiver
             (Phase::Verifying, percent) => format!("Verifying: {percent} %"),
             (Phase::Copying, percent) => format!("Copying: {percent} %"),
             (Phase::Syncing, _) => "Syncing".to_owned(),
-            _ => "Waiting for the replica to record its latest updates".to_owned(),
+            _ => "Waiting for the replica to confirm that it is current".to_owned(),
         });
     }
     show("");

@@ -14,7 +14,7 @@ use crate::replica::model::image;
 /// Entries are written in blocks of this size.
 const BLOCK: usize = 1 << 20;
 
-/// `due` is the index up to which the backup is meant to reach (see `settling`). The summary counts the entries up to
+/// `due` is the index up to which the backup is meant to reach. The summary counts the entries up to
 /// that index which are left out. `clock_ns` is only recorded.
 pub fn backup(
     files: &dyn Files,

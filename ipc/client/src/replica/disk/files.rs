@@ -140,6 +140,17 @@ impl SystemDirectory {
         }
     }
 
+    /// Whether a replica holds the lock, or that cannot be known. A replica that starts meanwhile retries its lock.
+    pub fn may_be_in_use(&self) -> bool {
+        assert!(matches!(self.access, Access::Reader), "the test would release this process's own lock");
+        if self.handle.try_lock_shared().is_err() {
+            return true;
+        }
+        // If the call fails, the lock ends with the descriptor.
+        let _ = self.handle.unlock();
+        false
+    }
+
     fn open_with(&self, name: &str, options: &mut OpenOptions) -> io::Result<OpenFile> {
         match self.access {
             Access::Replica => options.write(true),

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Phase {
-    /// No file is being read yet. A backup waits here for the replica to record its latest updates.
+    /// No file is being read yet. A backup waits here for the replica to confirm that it is current.
     #[default]
     Waiting,
     /// The files are read, and compared with their checksums.

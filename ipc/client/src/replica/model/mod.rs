@@ -4,6 +4,7 @@
 //! `work`. Both keep entries in a `log`, and call the application's state through `current`.
 
 pub mod backoff;
+pub mod barrier;
 pub mod charter;
 pub mod current;
 pub mod image;

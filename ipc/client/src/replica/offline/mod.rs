@@ -1,50 +1,97 @@
 //! Backs up, inspects, restores and recovers the directory of a [`Replica`](crate::Replica).
 //!
-//! These are the operations of `evensong replica backup`, `inspect`, `restore` and `recover`. They need no daemon
-//! and no program, and they stream, so their memory does not grow with the state. They keep a descriptor for each
-//! file of the directory, which is about one for each 8 MB of state.
+//! These are the operations of `evensong replica backup`, `inspect`, `restore` and `recover`. They need no code in
+//! the program, and only a backup uses the daemon. They stream, so their memory does not grow with the state. They keep
+//! a descriptor for each file of the directory, which is about one for each 8 MB of state.
 //!
 //! An error has the kind [`InvalidData`](io::ErrorKind::InvalidData) for damaged files,
 //! [`AlreadyExists`](io::ErrorKind::AlreadyExists) if a file would be overwritten, and
 //! [`ResourceBusy`](io::ErrorKind::ResourceBusy) for a directory that a replica uses.
 //!
 //! ```no_run
+//! use std::time::Duration;
+//!
 //! use evensong_client::offline::{self, Progress, Restore};
+//! use evensong_client::Daemon;
 //!
 //! let progress = Progress::default();
-//! let summary = offline::backup("/var/lib/jobs/state", "/srv/jobs.backup", &progress)?;
-//! println!("the backup reaches {}", summary.applied);
+//! let timeout = Duration::from_secs(60);
+//! let backup = offline::backup(&Daemon::from_env(), "/var/lib/jobs/state", "/srv/jobs.backup", timeout, &progress)?;
+//! if let Some(doubt) = backup.doubt {
+//!     eprintln!("the backup may lack updates: {doubt}");
+//! }
 //!
 //! // All replicas are stopped, and their directories are gone.
 //! Restore::prepare("/srv/jobs.backup", "/var/lib/jobs/state", 1)?.commit(&progress)?;
 //! # Ok::<(), std::io::Error>(())
 //! ```
 
+mod currency;
 mod output;
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 use std::{fmt, fs, io};
 
+use self::currency::Currency;
 use self::output::Output;
 use super::disk::{self, failure, Archive, Files, Ownership, SystemDirectory};
 pub use super::disk::{Inspection, Phase, Progress, Summary};
+use crate::Daemon;
+
+/// A backup that was written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[must_use = "the backup may lack updates"]
+pub struct Backup {
+    /// What the file has.
+    pub summary: Summary,
+    /// `None` if the file has every update that had succeeded on any node before the call. Otherwise, this is the
+    /// reason why that is not known. The file is valid in both cases.
+    pub doubt: Option<String>,
+}
 
 /// Writes the state in the directory of a running or stopped replica to a new file, which only its owner can read.
 ///
-/// The backup has every update that had succeeded on that replica before the call, unless
-/// [`Summary::uncommitted`] is above 0. The call waits up to 3 s for the replica to record those updates. It does not
-/// lock or change the directory. The file gets its name only when it is complete and synced.
-pub fn backup(directory: impl AsRef<Path>, file: impl AsRef<Path>, progress: &Progress) -> io::Result<Summary> {
-    let files: Arc<dyn Files> = Arc::new(SystemDirectory::for_reading(directory.as_ref())?);
+/// The call first has the replica confirm, through its `daemon`, that the directory is current. That takes a majority
+/// of the group, like a read. If it fails, or takes longer than `timeout`, the result has a [`Backup::doubt`]. The call
+/// does not change the directory. The file gets its name only when it is complete and synced.
+pub fn backup(
+    daemon: &Daemon,
+    directory: impl AsRef<Path>,
+    file: impl AsRef<Path>,
+    timeout: Duration,
+    progress: &Progress,
+) -> io::Result<Backup> {
+    let directory = Arc::new(SystemDirectory::for_reading(directory.as_ref())?);
+    check_outside(file.as_ref(), directory.path())?;
     let mut output = Output::create(file.as_ref())?;
-    let due = disk::await_commit(&files, std::thread::sleep);
-    let summary = disk::backup(&*files, &mut output, due, clock_ns(), progress)?;
+    let confirmed = Currency::new(&directory, timeout, progress).establish(daemon);
+    let due = confirmed.as_ref().map_or(u64::MAX, |stamp| stamp.position);
+    let summary = disk::backup(&*directory, &mut output, due, clock_ns(), progress)?;
     progress.begin(Phase::Syncing, 0);
     output.publish()?;
-    Ok(summary)
+    let applied = summary.applied;
+    let doubt = match confirmed {
+        Ok(stamp) if applied.history == stamp.history && applied.position >= stamp.position => None,
+        Ok(stamp) => Some(format!("the group was at {stamp}, and the directory is at {applied}")),
+        Err(doubt) => Some(doubt),
+    };
+    Ok(Backup { summary, doubt })
+}
+
+/// A backup inside the directory would be lost with it, and a restore begins by renaming or deleting that.
+fn check_outside(file: &Path, directory: &Path) -> io::Result<()> {
+    let file = std::path::absolute(file).map_err(failure("find", file))?;
+    // The creation of the file reports a parent that is missing.
+    let Some(Ok(parent)) = file.parent().map(fs::canonicalize) else { return Ok(()) };
+    if parent.starts_with(fs::canonicalize(directory).map_err(failure("find", directory))?) {
+        let text = format!("{file:?} is inside the directory, and would be lost with it: choose another place");
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
+    }
+    Ok(())
 }
 
 /// Verifies and describes a backup, a replica's directory, or a subdirectory that a replica has set aside. It changes

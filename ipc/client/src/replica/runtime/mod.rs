@@ -3,10 +3,11 @@
 //! [`Replica`] is a `handle` to the `worker`, a thread with which it shares the state and its requests (`shared`). The
 //! worker passes the group's events and the time to the protocol, and carries out what that returns. With a directory,
 //! the `disk_threads` do the writing. The `announcer` tells the daemon of long waits, and the `reporter` sends it the
-//! `assessment` of the replica, which includes the directory's `gauges`.
+//! `assessment` of the replica, which includes the directory's `gauges`. A backup asks for one of the `barriers`.
 
 mod announcer;
 mod assessment;
+mod barriers;
 mod blocks;
 mod disk_threads;
 pub mod embedding;

@@ -299,6 +299,12 @@ impl<S: StateMachine> Shared<S> {
         queued.unwrap_or(Err(Error::Full))
     }
 
+    /// Queues a barrier of the replica's own thread, without a timeout. It passes the limit of pending calls, which a
+    /// busy program may always fill, so the caller must keep only one of them pending.
+    pub fn queue_own_barrier(&self, completer: Completer<u64>) {
+        self.inbox.lock().queue(Request { update: None, deadline: None, caller: Caller::Barrier(completer) });
+    }
+
     /// Leaves a request for the next `exchange`. It does not wake the replica's thread: a renewal can wait for the next
     /// tick, and a read follows any other request.
     pub fn request_lease(&self, request: LeaseRequest) {

@@ -1,5 +1,5 @@
 //! The information that a replica needs from its daemon besides the group: the quorum state, the size of the
-//! cluster, and an operator's requests to compare the digests.
+//! cluster, and an operator's requests to compare the digests or to confirm a backup.
 
 use std::collections::BTreeSet;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -11,9 +11,12 @@ use evensong_proto::text::printable;
 
 use super::announcer::Announcer;
 use super::assessment::Assessment;
+use super::barriers::Barriers;
 use super::gauges::Gauges;
 use super::reporter::Reporter;
-use crate::replica::public::Spawn;
+use super::shared::Shared;
+use crate::replica::model::barrier::{BarrierMessage, BARRIER_KEY};
+use crate::replica::public::{Spawn, StateMachine};
 use crate::{Change, Daemon, Error, Group, Map, Quorum, Result, Value, Watch};
 
 /// How long `refresh` waits for the daemon. It is short, because `refresh` blocks the replica's thread, which must go
@@ -44,6 +47,7 @@ pub struct Surroundings {
     failure: Option<(Error, bool)>,
     /// Whether an operator has asked for a comparison that the replica has yet to start.
     is_check_requested: bool,
+    barriers: Barriers,
 }
 
 impl Surroundings {
@@ -69,6 +73,7 @@ impl Surroundings {
             refresh_at: None,
             failure: None,
             is_check_requested: false,
+            barriers: Barriers::default(),
         };
         Ok((surroundings, group))
     }
@@ -86,6 +91,11 @@ impl Surroundings {
     /// Whether `refresh` has seen a request to compare the digests since the last call.
     pub fn take_check_request(&mut self) -> bool {
         std::mem::take(&mut self.is_check_requested)
+    }
+
+    /// Works on the barriers that `refresh` has seen backups ask for.
+    pub fn serve_backups<S: StateMachine>(&mut self, shared: &Shared<S>) {
+        self.barriers.advance(shared, &self.daemon);
     }
 
     /// Becomes readable when there may be a new quorum state.
@@ -122,11 +132,7 @@ impl Surroundings {
     /// Rereads the size if a reload or `invalidate` calls for it. Returns whether it was read.
     pub fn refresh(&mut self, now: Instant) -> Result<bool> {
         while let Some(change) = self.reloads.try_recv()? {
-            if change.key != CHECK_KEY {
-                self.refresh_at.get_or_insert(now);
-            } else if change.new == Some(Value::Text(printable(&self.group_name))) {
-                self.is_check_requested = true;
-            }
+            self.on_change(&change, now);
         }
         let is_due = self.refresh_at.is_some_and(|at| at <= now);
         if !is_due {
@@ -146,6 +152,19 @@ impl Surroundings {
             }
         }
         Ok(self.refresh_at.is_none())
+    }
+
+    fn on_change(&mut self, change: &Change, now: Instant) {
+        let own = printable(&self.group_name);
+        let text = change.new.as_ref().and_then(Value::as_str).unwrap_or_default();
+        match change.key.as_str() {
+            CHECK_KEY => self.is_check_requested |= text == own,
+            BARRIER_KEY => match BarrierMessage::decode(text) {
+                Some(BarrierMessage::Request { ticket, group }) if group == own => self.barriers.request(ticket),
+                _ => {}
+            },
+            _ => self.invalidate(now),
+        }
     }
 
     /// Why `refresh` keeps failing. A single failure is left out, because a busy daemon can exceed `REFRESH_TIMEOUT`.

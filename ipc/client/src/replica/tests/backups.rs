@@ -2,14 +2,13 @@
 
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::disk::Disk;
 use super::files::{open, updates_in};
 use super::hosts::Directories;
 use super::world::World;
 use crate::offline::{Progress, Summary};
-use crate::replica::disk::{self, Archive, Files, Recovery};
+use crate::replica::disk::{self, Archive, Files, Identity, Recovery};
 use crate::Found;
 
 const CLOCK: u64 = 1 << 62;
@@ -130,13 +129,13 @@ fn a_backup_outlasts_compactions_that_remove_all_its_files() {
 }
 
 #[test]
-fn a_backup_waits_for_entries_that_are_not_recorded_as_applied_and_then_counts_them() {
+fn a_backup_counts_the_entries_that_are_due_and_not_recorded_as_applied() {
     let files: Arc<dyn Files> = Arc::new(busy_disk());
-    let mut waited = Duration::ZERO;
-    let due = disk::await_commit(&files, |pause| waited += pause);
-    let summary = disk::backup(&*files, io::sink(), due, CLOCK, &Progress::default()).expect("an intact directory");
-    assert_eq!(waited, Duration::from_secs(3));
-    assert!(summary.uncommitted > 0 && summary.applied.position + summary.uncommitted == due, "{summary:?}");
+    let recorded = disk::recorded_index(&files, &Identity::read(&*files).expect("an identity")).expect("a log");
+    for (due, omitted) in [(recorded, 0), (u64::MAX, 1)] {
+        let summary = disk::backup(&*files, io::sink(), due, CLOCK, &Progress::default()).expect("a directory");
+        assert_eq!((summary.applied.position, summary.uncommitted), (recorded, omitted));
+    }
 }
 
 #[test]
