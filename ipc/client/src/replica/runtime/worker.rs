@@ -292,6 +292,7 @@ impl<S: StateMachine> Worker<S> {
         if self.surroundings.take_check_request() {
             self.protocol.request_comparison();
         }
+        self.surroundings.serve_backups(&self.shared);
         Ok(())
     }
 
