@@ -78,6 +78,7 @@ pub struct Step<'a> {
     /// The number of its voters, and its other nodes.
     pub voters: u64,
     pub learners: &'a BTreeSet<u32>,
+    pub unnamed_learners: u64,
     /// The family and the generation of its base, if that has data or a mandate.
     pub descent: Option<(u64, u64)>,
 }
@@ -126,7 +127,8 @@ impl Charter {
             Charter { generation, learners: step.learners.clone(), ..Charter::new(step.lineage, family, since) };
         if let Some(base) = base {
             charter.continue_from(base, step.first);
-            if base.needs_no_quorum() && step.voters <= step.learners.len() as u64 {
+            let learners = step.unnamed_learners.saturating_add(step.learners.len() as u64);
+            if base.needs_no_quorum() && step.voters <= learners {
                 charter.phase = Phase::Recovering;
             }
         }

@@ -28,6 +28,8 @@ pub struct Terms {
     pub sets: NodeSets,
     /// The nodes that are configured, but not in that set (see `voters`).
     pub learners: BTreeSet<u32>,
+    /// How many further nodes are not in that set, and have no known id because there is no nodelist.
+    pub unnamed_learners: u64,
 }
 
 /// The nodes that take part.
@@ -95,6 +97,7 @@ pub fn decide(
         base_sets,
         sets,
         learners: BTreeSet::new(),
+        unnamed_learners: 0,
     })
 }
 

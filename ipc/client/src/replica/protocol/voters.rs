@@ -22,7 +22,8 @@ pub fn decide(reports: &Reports, donor: Member, speakers: &Speakers, cluster: &C
     let attendance = speakers.attendance();
     let with_voters = |voters: NodeSet| -> Result<Terms, Wait> {
         let learners = all.named().difference(voters.named()).copied().collect();
-        Ok(Terms { learners, ..guarantee::decide(reports, best, &attendance, voters, cluster)? })
+        let unnamed_learners = if voters == all || !best.listed.is_empty() { 0 } else { unnamed(&all) };
+        Ok(Terms { learners, unnamed_learners, ..guarantee::decide(reports, best, &attendance, voters, cluster)? })
     };
     if best.charter().is_some_and(|charter| charter.purpose() == Some(Purpose::Recover)) {
         return with_voters(NodeSet::new(1, [donor.node].into()));
@@ -42,8 +43,11 @@ pub fn decide(reports: &Reports, donor: Member, speakers: &Speakers, cluster: &C
 /// The voters, unless `all` nodes count.
 fn without_learners(reports: &Reports, best: &Report, speakers: &Speakers, all: &NodeSet) -> Option<NodeSet> {
     let last = best.log_sets.last()?;
-    // Without a nodelist, an added node cannot be told from one that has never been seen.
-    if best.listed.is_empty() || last.size() != last.named().len() as u64 {
+    // Without a nodelist, an added node cannot be told from one that has never been seen. After a recovery, neither
+    // counts until the voters are a majority again.
+    let is_recovering = best.charter().is_some_and(|charter| charter.needs_no_quorum());
+    let counts_all = best.listed.is_empty() && !is_recovering;
+    if counts_all || last.size() != last.named().len() as u64 {
         return None;
     }
     let mut voters = last.named().clone();
@@ -51,7 +55,8 @@ fn without_learners(reports: &Reports, best: &Report, speakers: &Speakers, all: 
     voters.extend(current.map(|member| member.node));
     voters.retain(|node| all.named().contains(node));
     let learners = BTreeSet::from_iter(all.named().difference(&voters).copied());
-    if voters.is_empty() || learners.is_empty() {
+    let has_unnamed_learners = best.listed.is_empty() && unnamed(all) > 0;
+    if voters.is_empty() || learners.is_empty() && !has_unnamed_learners {
         return None;
     }
     // A directory that wakes up in a larger cluster may be a foreign one, and must not serve on its own.
@@ -62,6 +67,11 @@ fn without_learners(reports: &Reports, best: &Report, speakers: &Speakers, all: 
         return None;
     }
     Some(NodeSet::new(voters.len() as u64, voters))
+}
+
+/// How many nodes of the set have no known id.
+fn unnamed(set: &NodeSet) -> u64 {
+    set.size().saturating_sub(set.named().len() as u64)
 }
 
 /// The nodes of which a majority decides for or against the log of `best`. Absent learners have no say.

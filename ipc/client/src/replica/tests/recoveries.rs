@@ -90,6 +90,35 @@ fn a_survivor_goes_on_without_quorum_and_the_old_majority_stops_reports_its_loss
 }
 
 #[test]
+fn without_a_nodelist_survivors_need_no_quorum_until_they_are_a_majority_again() {
+    let mut world = World::vacant(1, 5, Directories::All);
+    world.nodelists.hides_ids = true;
+    world.start_for_the_first_time();
+    assert!(world.update(0));
+    world.split(&[1, 2, 3, 4, 5]);
+    recover(&mut world, 0).expect("an intact directory");
+    let works_without_quorum = |world: &mut World| {
+        world.settle();
+        world.process(world.on(0)).protocol.set_quorate(false);
+        let is_ready = world.readiness()[0].is_ok();
+        world.process(world.on(0)).protocol.set_quorate(true);
+        assert!(world.update(0), "{:?}", world.readiness());
+        is_ready
+    };
+    assert!(works_without_quorum(&mut world));
+    world.restart(0);
+    assert!(works_without_quorum(&mut world));
+    world.split(&[1, 1, 3, 4, 5]);
+    assert!(works_without_quorum(&mut world));
+    assert_eq!(world.process(world.on(0)).protocol.figures().voters, [0, 1]);
+    world.split(&[1, 1, 1, 4, 5]);
+    assert!(!works_without_quorum(&mut world));
+    world.split(&[1; 5]);
+    finish(&mut world);
+    assert_eq!(world.process(world.on(0)).protocol.figures().voters, [0, 1, 2, 3, 4]);
+}
+
+#[test]
 fn a_backup_that_is_restored_on_one_node_or_on_all_replaces_the_state_and_stamps_keep_rising() {
     for restored in [1, 3] {
         let mut world = group(1, 3);
@@ -203,7 +232,10 @@ fn restores_recoveries_upgrades_and_additions_keep_their_promises_through_any_fa
     let mut upgrades = 0;
     for seed in seed_range() {
         println!("seed {seed}");
-        let mut world = group(seed, [3, 3, 4, 5][seed as usize / 2 % 4]);
+        let mut world = World::vacant(seed, [3, 3, 4, 5][seed as usize / 2 % 4], Directories::All);
+        world.nodelists.hides_ids = seed % 6 == 5;
+        world.start_for_the_first_time();
+        assert!(world.update(0));
         world.hosts.is_attended = true;
         let world = if seed % 2 == 0 { play_growth(world) } else { play_mandates(world) };
         mandates += told(&world, |loss| matches!(loss, Loss::Recovered { .. })).len() as u64;

@@ -104,6 +104,7 @@ impl View {
             nodes: &nodes,
             voters: self.voters().size(),
             learners: self.learners(),
+            unnamed_learners: self.terms.unnamed_learners,
             descent: if self.starts_family() { None } else { reports[&self.donor()].descent() },
         };
         Durable::new(Charter::after(self.base_charter.as_deref(), &step), speakers, overruled, &nodes)
