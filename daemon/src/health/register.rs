@@ -58,7 +58,7 @@ impl Register {
     }
 
     fn on_report(&mut self, client: ClientId, mut report: Report) -> bool {
-        if report.has_directory() {
+        if report.has_directory() && !self.is_failed_duplicate(client, &report) {
             self.remember(&mut report);
         }
         if !report.activity.is_running() {
@@ -68,6 +68,14 @@ impl Register {
         let is_news = self.running.get(&client).is_none_or(|before| !before.is_like(&report));
         self.running.insert(client, report);
         is_news
+    }
+
+    /// Whether this is the failure of a second replica beside a running one, as when a program is started twice.
+    fn is_failed_duplicate(&self, client: ClientId, report: &Report) -> bool {
+        if report.activity.is_running() || self.running.contains_key(&client) {
+            return false;
+        }
+        self.running.values().any(|other| other.has_directory() && other.group == report.group)
     }
 
     /// A replica that is loading its directory does not know its group's nodes yet, so it gets the remembered ones.
@@ -183,6 +191,19 @@ mod tests {
         report(&mut register, 3, "group=g\tis=waiting\tdir=/d");
         register.on_event(ReplicaEvent::Closed(ClientId(3)));
         assert_eq!(listed(&register), ["group=g\tis=ended\tdir=/d\tvoters=1,2"]);
+    }
+
+    #[test]
+    fn a_refused_start_is_remembered_with_the_groups_nodes_unless_a_replica_runs() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let mut register = Register::open(dir.path(), 1);
+        let refusal = "group=g\tis=stopped\treason=refused\tdir=/d";
+        report(&mut register, 1, "group=g\tis=serving\tdir=/d\tvoters=1,2");
+        report(&mut register, 2, refusal);
+        register.on_event(ReplicaEvent::Closed(ClientId(1)));
+        assert_eq!(listed(&register), ["group=g\tis=ended\tdir=/d\tvoters=1,2"]);
+        report(&mut register, 3, refusal);
+        assert_eq!(listed(&register), [format!("{refusal}\tvoters=1,2")]);
     }
 
     #[test]

@@ -64,7 +64,7 @@ impl Assessment {
                 self.judge_progress(&figures, at);
             }
             Condition::Waiting(wait) => self.pause(Activity::Waiting, format!("waits for {wait}")),
-            Condition::Stopped(error) => self.pause(Activity::Stopped, error.to_string()),
+            Condition::Stopped(error) => self.pause(Activity::Stopped, reason_of(&error)),
         }
         self.report.measurements = Some(self.measure(&figures));
         let report = &mut self.report;
@@ -78,6 +78,12 @@ impl Assessment {
         report.expected = figures.expected;
         report.is_diverged = remarks.iter().any(|remark| matches!(remark, Remark::Diverged(_)));
         report.remarks = remarks.iter().map(Remark::to_string).collect();
+    }
+
+    /// Records that the replica has not started, so that it has no figures.
+    pub fn note_refusal(&mut self, program_version: u32, error: &Error) {
+        self.pause(Activity::Stopped, reason_of(error));
+        self.report.program_version = program_version;
     }
 
     /// Records that the replica's thread has sent no sample for seconds.
@@ -123,6 +129,12 @@ impl Assessment {
             sync_us: self.gauges.as_ref().and_then(|gauges| gauges.sync_us()),
         }
     }
+}
+
+/// The status says itself that the replica has stopped.
+fn reason_of(error: &Error) -> String {
+    let text = error.to_string();
+    text.strip_prefix("the replica has stopped, because ").unwrap_or(&text).to_owned()
 }
 
 fn role_name(role: Role) -> &'static str {

@@ -149,6 +149,13 @@ impl Drop for Reporter {
     }
 }
 
+/// Sends the only report of a replica that has no thread. It blocks for as long as the `daemon`'s timeouts allow.
+pub fn report_once(daemon: &Daemon, assessment: Assessment) {
+    let plan = Plan { daemon: daemon.clone(), assessment };
+    // The caller gets the replica's own error in any case.
+    let _ = Courier { plan, shown: None, retry_at: Instant::now() }.send();
+}
+
 /// The part that runs on the reporter's thread, and talks to the daemon.
 struct Courier {
     plan: Plan,

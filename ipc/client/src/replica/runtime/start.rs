@@ -29,7 +29,11 @@ impl Start {
         let (surroundings, group) = Surroundings::connect(daemon, name)?;
         let mut directory = None;
         if let Some(path) = &options.directory {
-            directory = Some(disk::open_path(path, Owner { group: name, node: group.member().node })?);
+            let opened = disk::open_path(path, Owner { group: name, node: group.member().node });
+            if let Err(error) = &opened {
+                surroundings.report_refusal(path, options.program_version, error);
+            }
+            directory = Some(opened?);
         }
         Ok(Start { surroundings, group, directory, options })
     }

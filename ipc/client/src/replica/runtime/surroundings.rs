@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ use super::announcer::Announcer;
 use super::assessment::Assessment;
 use super::barriers::Barriers;
 use super::gauges::Gauges;
-use super::reporter::Reporter;
+use super::reporter::{self, Reporter};
 use super::shared::Shared;
 use crate::replica::model::barrier::{BarrierMessage, BARRIER_KEY};
 use crate::replica::public::{Spawn, StateMachine};
@@ -86,6 +87,13 @@ impl Surroundings {
     /// A reporter for this replica, whose thread `spawn` starts. `gauges` are those of its directory.
     pub fn reporter(&self, gauges: Option<Arc<Gauges>>, spawn: Spawn) -> Reporter {
         Reporter::new(&self.daemon, Assessment::new(&self.group_name, gauges), spawn)
+    }
+
+    /// Tells the daemon why this replica cannot start with the directory at `path`.
+    pub fn report_refusal(&self, path: &Path, program_version: u32, error: &Error) {
+        let mut assessment = Assessment::new(&self.group_name, Some(Arc::new(Gauges::new(path))));
+        assessment.note_refusal(program_version, error);
+        reporter::report_once(&self.daemon, assessment);
     }
 
     /// Whether `refresh` has seen a request to compare the digests since the last call.
