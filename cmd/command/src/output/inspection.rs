@@ -36,6 +36,8 @@ pub struct State {
     pub uncommitted: u64,
     /// Names the run of histories to which the state belongs; null if it has had no update.
     pub lineage: Option<String>,
+    /// `restore` or `recovery` if that command has prepared the directory, and its group has not started since.
+    pub pending: Option<&'static str>,
     /// The group's program version at the end of the log.
     pub program_version: u32,
     /// The size of the program's snapshot.

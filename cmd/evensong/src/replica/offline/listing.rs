@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use chrono::{DateTime, Local, SecondsFormat};
-use evensong_client::offline;
+use evensong_client::offline::{self, Purpose};
 use evensong_command::output::inspection::{Inspection, State};
 use evensong_command::printable;
 
@@ -26,9 +26,17 @@ fn describe_state(summary: &offline::Summary) -> State {
         rank: summary.rank.map(|rank| rank.map(|number| number.to_string()).join(".")),
         uncommitted: summary.uncommitted,
         lineage: summary.lineage.map(|lineage| lineage.to_string()),
+        pending: summary.pending.map(purpose_name),
         program_version: summary.program_version,
         snapshot_bytes: summary.snapshot_bytes,
         log_bytes: summary.log_bytes,
+    }
+}
+
+fn purpose_name(purpose: Purpose) -> &'static str {
+    match purpose {
+        Purpose::Restore => "restore",
+        Purpose::Recover => "recovery",
     }
 }
 
@@ -74,6 +82,7 @@ fn state_rows(state: &State) -> Vec<(&'static str, Option<String>)> {
         (uncommitted, Some(state.uncommitted.to_string())),
         ("Rank", state.rank.clone()),
         ("Lineage", state.lineage.clone()),
+        ("Pending", state.pending.map(str::to_owned)),
         ("Program version", Some(state.program_version.to_string())),
         ("Snapshot", Some(format!("{} bytes", state.snapshot_bytes))),
         ("Committed log", Some(format!("{} bytes", state.log_bytes))),

@@ -88,6 +88,7 @@ impl Description {
             applied: self.version.stamp(),
             log_end: self.version.stamp(),
             rank: None,
+            pending: None,
             uncommitted: self.omitted,
             lineage: lineage_of(self.charter.as_deref(), &self.version),
             program_version: self.version.program_version(),

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use crate::replica::model::charter::Charter;
+use crate::replica::model::charter::{Charter, Purpose};
 use crate::replica::public::{Stamp, Version};
 
 /// Describes the state in a replica's directory or in a backup.
@@ -27,6 +27,8 @@ pub struct Summary {
     pub uncommitted: u64,
     /// Names the run of histories to which the state belongs. `None` if the state has had no update.
     pub lineage: Option<u64>,
+    /// The restore or recovery that takes effect when the directory's replica next forms a group.
+    pub pending: Option<Purpose>,
     /// The group's [program version](crate::ReplicaOptions::program_version) at `log_end`.
     pub program_version: u32,
     /// The size of the program's snapshot.

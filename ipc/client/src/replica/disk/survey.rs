@@ -111,6 +111,7 @@ impl Survey {
             rank: Some([log_end.history, standing.epoch.ring, standing.epoch.count, log_end.position]),
             uncommitted: log_end.position.saturating_sub(self.applied.position.index),
             lineage: lineage_of(standing.charter.as_deref(), &self.end),
+            pending: standing.charter.as_ref().and_then(|charter| charter.purpose()),
             program_version: self.end.program_version(),
             snapshot_bytes: self.state_size,
             log_bytes: self.sequel_size,

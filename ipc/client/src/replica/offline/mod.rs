@@ -39,6 +39,7 @@ use self::currency::Currency;
 use self::output::Output;
 use super::disk::{self, failure, Archive, Files, Ownership, SystemDirectory};
 pub use super::disk::{Inspection, Phase, Progress, Summary};
+pub use super::model::charter::Purpose;
 use crate::Daemon;
 
 /// A backup that was written.
