@@ -67,6 +67,11 @@ fn replica_record(cluster: &Cluster<'_>, group: &Group<'_>, seat: &Seat<'_>) -> 
         "lag": seat.lag,
         "remarks": [],
     });
+    // The group knows that an expected node does not count yet, even if no replica has run there.
+    let is_expected = group.expected().contains(&seat.node);
+    if seat.report.is_none() && is_expected && !group.voters().is_empty() && !group.voters().contains(&seat.node) {
+        record["role"] = json!("learner");
+    }
     let Some(report) = seat.report else { return record };
     for (name, text) in [("reason", &report.reason), ("role", &report.role), ("directory", &report.directory)] {
         if !text.is_empty() {
@@ -78,7 +83,7 @@ fn replica_record(cluster: &Cluster<'_>, group: &Group<'_>, seat: &Seat<'_>) -> 
     record["comparison"] = json!(report.comparison.as_ref().map(comparison_record));
     if let Some(measurements) = report.measurements {
         record["digest"] = json!(report.has_digest);
-        record["history"] = json!(measurements.applied.0);
+        record["history"] = json!(measurements.applied.0.to_string());
         record["position"] = json!(measurements.applied.1);
         record["disk_bytes"] = json!(measurements.disk_bytes);
         record["sync_us"] = json!(measurements.sync_us);
@@ -89,7 +94,7 @@ fn replica_record(cluster: &Cluster<'_>, group: &Group<'_>, seat: &Seat<'_>) -> 
 fn comparison_record(comparison: &Comparison) -> Value {
     json!({
         "count": comparison.count,
-        "history": comparison.stamp.0,
+        "history": comparison.stamp.0.to_string(),
         "position": comparison.stamp.1,
         "agreeing": comparison.agreeing,
         "differing": comparison.differing,

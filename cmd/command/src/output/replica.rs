@@ -59,8 +59,8 @@ pub struct Replica {
     pub role: Option<String>,
     /// The path of its directory, as its process sees it.
     pub directory: Option<String>,
-    /// The history of its state.
-    pub history: Option<u64>,
+    /// The history of its state. It is a number in text, because many JSON parsers would round it.
+    pub history: Option<String>,
     /// The position of its state. That of another node can be several seconds old.
     pub position: Option<u64>,
     /// The number of committed entries that it has yet to log or apply.
@@ -125,8 +125,8 @@ impl State {
 pub struct Comparison {
     /// Grows with each comparison that the replica finishes.
     pub count: u64,
-    /// The history of the compared states.
-    pub history: u64,
+    /// The history of the compared states, as a number in text.
+    pub history: String,
     /// The position of the compared states.
     pub position: u64,
     /// The number of replicas that agree.

@@ -120,7 +120,9 @@ fn is_later(comparison: &Comparison, before: &Replica) -> bool {
 
 /// Whether the comparison covers all that the replica was known to have applied before the request.
 fn covers(comparison: &Comparison, before: &Replica) -> bool {
-    (Some(comparison.history), Some(comparison.position)) >= (before.history, before.position)
+    let number = |history: &str| history.parse::<u64>().ok();
+    let known = (before.history.as_deref().and_then(number), before.position);
+    (number(&comparison.history), Some(comparison.position)) >= known
 }
 
 /// The result in words, and the exit status.

@@ -73,7 +73,11 @@ fn headline(group: &Group) -> String {
     // Without a report, nothing more is known.
     let Some(version) = group.version else { return line };
     line += if group.durable { "; durable" } else { "; not durable" };
-    line + &format!("; version {version}")
+    // Replicas that wait with empty directories do not know their group's version.
+    if version > 0 || group.replicas.iter().any(|replica| replica.state == State::Serving) {
+        line += &format!("; version {version}");
+    }
+    line
 }
 
 fn row(replica: &Replica) -> (Look, Vec<String>) {
@@ -92,14 +96,17 @@ fn row(replica: &Replica) -> (Look, Vec<String>) {
     (Look::Plain, cells.into_iter().map(|cell| cell.unwrap_or_else(|| "-".to_owned())).collect())
 }
 
-/// Each reason and remark once, with the nodes that have it.
+/// Each reason and remark once, with the nodes that have it, unless the group's problem quotes it.
 fn notes(group: &Group) -> Vec<String> {
     let mut notes: BTreeMap<&str, Vec<&Replica>> = BTreeMap::new();
+    let problem = group.problem.as_deref().unwrap_or_default();
     for replica in &group.replicas {
         for note in replica.reason.iter().chain(&replica.remarks) {
             notes.entry(note).or_default().push(replica);
         }
     }
+    // A problem quotes only the first few reasons, so the note stays if it names further replicas.
+    notes.retain(|note, replicas| problem.matches(note).count() < replicas.len());
     notes.into_iter().map(|(note, replicas)| format!("{}: {note}", names(replicas.into_iter()))).collect()
 }
 

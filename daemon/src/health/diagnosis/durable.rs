@@ -138,7 +138,12 @@ pub fn margin(group: &Group<'_>) -> Option<String> {
         spare => format!("the group would survive {spare} more failures"),
     };
     let working = group.voters_with(State::is_working);
-    Some(format!("Working replicas: {working} of {}, so {consequence}", group.voters().len()))
+    let mut text = format!("Working replicas: {working} of {}, so {consequence}", group.voters().len());
+    let learners = group.expected().iter().filter(|node| !group.voters().contains(node)).count();
+    if learners > 0 {
+        text += &format!(". Further nodes, which count once their replicas have caught up: {learners}");
+    }
+    Some(text)
 }
 
 fn advice(group: &Group<'_>) -> Advice {
@@ -218,7 +223,9 @@ mod tests {
     fn a_missing_learner_does_not_lower_the_margin() {
         let voter = format!("{VOTER},4");
         let text = problem_with(&[&voter, &voter, &voter]).expect("a problem");
-        assert!(text.ends_with("on node 4. Working replicas: 3 of 3, so the group would survive one more failure"));
+        let end = "on node 4. Working replicas: 3 of 3, so the group would survive one more failure. Further nodes, \
+                   which count once their replicas have caught up: 1";
+        assert!(text.ends_with(end), "{text}");
     }
 
     #[test]
