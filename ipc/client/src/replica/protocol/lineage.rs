@@ -189,8 +189,8 @@ fn refusal(report: &Report, winner: &Camp<'_>) -> Refusal {
     }
     let error = Error::Foreign(format!(
         "its directory has {own}, but the group has {theirs} on node {nodes}. {cause}. Its files are unchanged. To \
-         follow the group, rename the directory and start the replica again. If its history is the right one, do that \
-         with the directories of those nodes instead"
+         follow the group, rename the directory and start the replica again. To keep this directory instead, do \
+         that on node {nodes}, which loses the updates that only the group has"
     ));
     Refusal { error, loss }
 }
