@@ -165,12 +165,13 @@ remedies! {
         "Repair the cause, and start the program where it does not run; `evensong replica status {name}` has the \
          details",
     RecoverGroup =>
-        "Only if a majority is gone for good, run `evensong replica recover` on the latest surviving directory, or \
-         `evensong replica restore` with a backup",
+        "Only if a majority is gone for good, run `evensong replica recover` on the latest surviving directory. If \
+         none is left, first make one from a backup with `evensong replica restore`",
     RetireGroup { name } => "If the group is no longer needed, run `evensong replica retire {name}`",
     CorrectDivergence =>
         "Correct the program so that it applies updates deterministically. Then restart the replicas with a wrong \
-         state. If directories differ without a majority, run `evensong replica recover` on the right one instead",
+         state. If directories differ without a majority, stop all replicas, run `evensong replica recover` on the \
+         right directory, and rename the others",
     RestoreDurableVoters => "Bring nodes back online. Changing the votes does not help the durable groups below",
 
     // The sandbox.
