@@ -82,7 +82,8 @@ fn wait_for_absent_node(scene: &mut Scene) {
     drop(second);
     let second = start(2);
     let text = "the replica on node 3, which may have newer updates: bring it back, and do not restart the running \
-                replicas; if it is gone for good, let a program call stop_waiting";
+                replicas; if it is gone for good, let a program call stop_waiting, which gives up the updates that \
+                only it has";
     let pid = std::process::id();
     let replica = json!({ "group": "replica:table", "pid": pid, "conditions": { "waiting": text } });
     for node in [1, 2, 3] {

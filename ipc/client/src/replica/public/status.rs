@@ -164,7 +164,7 @@ pub enum Wait {
 impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const WARNING: &str = "which may have newer updates: bring it back, and do not restart the running replicas; \
-             if it is gone for good, let a program call stop_waiting";
+             if it is gone for good, let a program call stop_waiting, which gives up the updates that only it has";
         match self {
             Wait::Quorum => write!(f, "quorum: check `evensong status`"),
             Wait::MoreReplicas { present, nodes } => {
