@@ -6,6 +6,8 @@
  *   -r ROW          the initial state has this row
  *   -b BYTES        the initial state has this much ballast
  *   -x ROW          the apply callback fails for this row
+ *   -v VERSION      the program's version; the update of the command "cancel" exists from version 2 on
+ *   -o NODE         the group runs on this node, and on those of the other options -o
  *
  * It prints "started", or "error CODE TEXT" and exits. It then answers each of these commands with a line: "ok", the
  * result, or "error CODE TEXT".
@@ -13,6 +15,9 @@
  *   ready           waits for 30 s at most
  *   add ROW         its update is the text "row ROW", padded with dots
  *   rows            a consistent read, which also verifies the ballast
+ *   take            removes the first row as a job queue would, and prints it, or "none"
+ *   cancel ROW      removes this row, and prints it, "none" or "refused"
+ *   spoil ROW       adds a row to this replica alone, as a bug would
  *   save            prints the rows through the save callback
  *   ballast         a consistent read of its length
  *   campaign        prints the leader's token
@@ -34,6 +39,7 @@
 #define ROW_UPDATE_BYTES 2000
 #define FLOOD_UPDATE_BYTES 100000
 #define PAGE 4096
+#define NODES_MAX 8
 
 static struct { uint32_t count, rows[ROWS_MAX]; } list;
 static unsigned char *ballast;
@@ -51,6 +57,7 @@ static _Atomic uint64_t snapshot_time;
 /* The row of the option -x, and the position of its update. */
 static int fatal_row = -1;
 static _Atomic uint64_t failed_at;
+static uint32_t version;
 static char freeze_file[256];
 static pthread_t writer;
 static uint64_t writes, longest_write;
@@ -85,11 +92,42 @@ static unsigned char page_byte(size_t at)
 	return at / PAGE % 251 + 1;
 }
 
+static int answer(evensong_buffer_t *result, const char *text)
+{
+	return evensong_buffer_append(result, text, strlen(text) + 1) != CS_OK;
+}
+
+static int remove_row(uint32_t at, evensong_buffer_t *result)
+{
+	char row[16];
+
+	if (at >= list.count)
+		return answer(result, "none");
+	sprintf(row, "%" PRIu32, list.rows[at]);
+	memmove(list.rows + at, list.rows + at + 1, (--list.count - at) * sizeof(*list.rows));
+	return answer(result, row);
+}
+
+static int cancel(const evensong_update_t *update, evensong_buffer_t *result)
+{
+	uint32_t row = atoi((const char *)update->data + strlen("cancel ")), at = 0;
+
+	if (version < 2 || update->program_version < 2)
+		return answer(result, "refused");
+	while (at < list.count && list.rows[at] != row)
+		at++;
+	return remove_row(at, result);
+}
+
 static int apply(void *context, const evensong_update_t *update, evensong_buffer_t *result)
 {
 	const char *text = update->data;
 
-	(void)context, (void)result;
+	(void)context;
+	if (text[0] == 't')
+		return remove_row(0, result);
+	if (text[0] == 'c')
+		return cancel(update, result);
 	if (text[0] != 'r')
 		return 0;
 	CHECK(update->len == ROW_UPDATE_BYTES && list.count < ROWS_MAX);
@@ -133,6 +171,15 @@ static int restore(void *context, const void *data, size_t len)
 	return 0;
 }
 
+static int digest(void *context, uint64_t *hash)
+{
+	(void)context;
+	*hash = list.count;
+	for (uint32_t i = 0; i < list.count; i++)
+		*hash = *hash * 31 + list.rows[i];
+	return 0;
+}
+
 static int on_loss(void *context, const evensong_loss_t *loss)
 {
 	(void)context;
@@ -161,6 +208,21 @@ static void add(int row)
 	memset(update, '.', sizeof(update));
 	update[sprintf(update, "row %d", row)] = '.';
 	report(evensong_replica_update(handle, update, sizeof(update), NULL, 0, NULL));
+}
+
+static void print_result(const char *command, int row)
+{
+	char update[32], result[16];
+	int len = snprintf(update, sizeof(update), "%.8s %d", command, row);
+
+	if (has_succeeded(evensong_replica_update(handle, update, len + 1, result, sizeof(result), NULL)))
+		puts(result);
+}
+
+static void spoil(void *context, void *row)
+{
+	(void)context;
+	list.rows[list.count++] = atoi(row);
 }
 
 static void flood(int count)
@@ -245,6 +307,10 @@ static void obey(const char *command, const char *argument)
 		add(atoi(argument));
 	} else if (!strcmp(command, "rows")) {
 		has_succeeded(evensong_replica_read(handle, print_rows, NULL));
+	} else if (!strcmp(command, "take") || !strcmp(command, "cancel")) {
+		print_result(command, atoi(argument));
+	} else if (!strcmp(command, "spoil")) {
+		report(evensong_replica_read(handle, spoil, (void *)argument));
 	} else if (!strcmp(command, "save")) {
 		has_succeeded(evensong_replica_save(handle, -1, save_rows, NULL));
 	} else if (!strcmp(command, "ballast")) {
@@ -280,14 +346,15 @@ static void obey(const char *command, const char *argument)
 int main(int argc, char **argv)
 {
 	evensong_replica_options_t options = { .size = sizeof(options), .apply = apply, .snapshot = snapshot,
-		.restore = restore, .loss = on_loss };
+		.restore = restore, .loss = on_loss, .digest = digest };
 	evensong_election_options_t rules = { .size = sizeof(rules), .loss = on_loss };
 	const char *name = "store";
+	uint32_t nodes[NODES_MAX];
 	int is_election = 0;
 	char line[256];
 
 	resize_ballast(0);
-	for (int option; (option = getopt(argc, argv, "d:n:f:t:er:b:x:")) != -1;) {
+	for (int option; (option = getopt(argc, argv, "d:n:f:t:er:b:x:v:o:")) != -1;) {
 		switch (option) {
 		case 'd': options.directory = rules.directory = optarg; break;
 		case 'n': name = optarg; break;
@@ -297,6 +364,12 @@ int main(int argc, char **argv)
 		case 'r': list.rows[list.count++] = atoi(optarg); break;
 		case 'b': resize_ballast(strtoul(optarg, NULL, 10)); break;
 		case 'x': fatal_row = atoi(optarg); break;
+		case 'v': options.program_version = version = atoi(optarg); break;
+		case 'o':
+			CHECK(options.node_count < NODES_MAX);
+			nodes[options.node_count++] = atoi(optarg);
+			options.nodes = nodes;
+			break;
 		default: return 2;
 		}
 	}
