@@ -19,6 +19,7 @@ mod meter;
 mod monitor;
 mod multicast;
 mod negotiation;
+mod notes;
 mod queries;
 mod quorum;
 mod service_sync;
@@ -63,6 +64,7 @@ use crate::service::{capability, cpg, evs, registry, Message};
 use crate::stats;
 use crate::submit::{Admission, Burst, Decision, Source, Submission, Wait};
 use crate::time::{Instant, Span};
+use crate::wire::note::is_note;
 use crate::wire::service::Incoming;
 use crate::wire::sync::SyncMessage;
 
@@ -266,11 +268,14 @@ impl Node {
         // during that visit.
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
 
-        let Shared { ring, outputs, now, .. } = &mut self.shared;
-        let (waiting, _) = ring.waiting();
+        let (waiting, _) = self.shared.ring.waiting();
         for frame in run.frames() {
-            self.statistics.meter.received(frame, waiting, *now);
+            self.statistics.meter.received(frame, waiting, self.shared.now);
+            if is_note(frame) {
+                notes::receive(frame, &self.multicast.cpg, &mut self.shared);
+            }
         }
+        let Shared { ring, outputs, now, .. } = &mut self.shared;
         ring.set_backpressure(self.flow.is_blocked());
         ring.packets(run, *now, outputs);
 
@@ -350,6 +355,7 @@ impl Node {
         }
         match request {
             Request::Control(request) => self.execute_control(client, *request),
+            Request::CpgNote(note) => notes::send(client, &note, &mut self.multicast.cpg, &mut self.shared),
             request => {
                 let len = request.payload().map_or(0, Payload::len);
                 let fill = &mut source.next_payload(len);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
-use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
+use evensong_proto::{CpgConfchg, Note, Part, Payload, Reply, TotemConfchg};
 
 use crate::config::{Inherited, QuorumMemory};
 use crate::debug::DebugEvent;
@@ -70,6 +70,13 @@ pub enum Output {
         total: u32,
         /// The fragment.
         payload: Payload,
+    },
+    /// A note for a local member.
+    CpgNote {
+        /// The recipient.
+        to: ClientId,
+        /// The note and its sender.
+        note: Box<Note>,
     },
     /// A change of a group, for a local member.
     CpgConfchg {

@@ -28,8 +28,8 @@ use evensong_proto::{
     REPLY_SIZE,
 };
 
-/// The request kinds that a script selects by index: ten of cpg, then five of evs.
-const KINDS: [u16; 15] = [
+/// The request kinds that a script selects by index: eleven of cpg, then five of evs.
+const KINDS: [u16; 16] = [
     request::kind::CPG_JOIN,
     request::kind::CPG_LEAVE,
     request::kind::CPG_MCAST,
@@ -40,6 +40,7 @@ const KINDS: [u16; 15] = [
     request::kind::CPG_ITERATION_NEXT,
     request::kind::CPG_ITERATION_END,
     request::kind::CPG_FINALIZE,
+    request::kind::CPG_NOTE,
     request::kind::EVS_JOIN,
     request::kind::EVS_LEAVE,
     request::kind::EVS_MCAST_JOINED,
@@ -196,6 +197,10 @@ impl Run {
                     assert!(payload.len() <= MAX_BODY, "the message does not fit");
                     to
                 }
+                Output::CpgNote { to, note } => {
+                    assert!(note.data.len() <= evensong_proto::NOTE_MAX, "the note is too long");
+                    to
+                }
                 Output::CpgConfchg { to, change } => {
                     event::encode_cpg_confchg(&change, &mut encoded);
                     self.check_members(to, &change);
@@ -287,7 +292,7 @@ fn raw(script: &mut Script<'_>) -> (RecordHeader, Vec<u8>) {
 /// A well-formed record as the client library would write it. It may still be invalid in the client's state.
 fn well_formed(script: &mut Script<'_>, service: Service) -> (RecordHeader, Vec<u8>) {
     let (choice, detail) = (script.u8(), script.u8());
-    let kinds = if service == Service::Cpg { &KINDS[..10] } else { &KINDS[10..] };
+    let kinds = if service == Service::Cpg { &KINDS[..11] } else { &KINDS[11..] };
     let kind = kinds[usize::from(choice) % kinds.len()];
     let name = GroupName::new(NAMES[usize::from(detail & 3)]).unwrap_or_else(|| panic!("names are short"));
     let guarantee = [Guarantee::Unordered, Guarantee::Fifo, Guarantee::Agreed, Guarantee::Safe];
@@ -297,7 +302,8 @@ fn well_formed(script: &mut Script<'_>, service: Service) -> (RecordHeader, Vec<
     let message = vec![detail; usize::from(script.u8()) * usize::from(choice)];
     let (mut flags, mut a) = (request::mcast_flags(guarantee), 0);
     let body = match kind {
-        request::kind::CPG_JOIN => request::cpg_join(pid, &name, u32::from(choice >> 7)),
+        request::kind::CPG_JOIN => request::cpg_join(pid, &name, u32::from(choice >> 7) | request::JOIN_NOTES),
+        request::kind::CPG_NOTE => request::cpg_note(NodeId(1), pid, &[detail]),
         request::kind::CPG_LEAVE => request::cpg_leave(pid, &name),
         request::kind::CPG_MCAST | request::kind::EVS_MCAST_JOINED => message,
         request::kind::CPG_PARTIAL_MCAST => {

@@ -10,6 +10,7 @@ use evensong_core::wire::bundle;
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER};
 use evensong_core::wire::join::Join;
+use evensong_core::wire::note::{is_note, NoteFrame};
 use evensong_core::wire::service as wire;
 use evensong_core::wire::token::Token;
 use evensong_proto::cursor::Order;
@@ -64,6 +65,7 @@ fn fuzz_frame(data: &[u8]) -> bool {
             return bundle::decode(&data.to_vec().into(), order).is_some()
         }
         FrameType::HoldCancel if is_acknowledgement(data) => return Acknowledgement::decode(data).is_ok(),
+        FrameType::HoldCancel if is_note(data) => return NoteFrame::decode(data).is_ok(),
         FrameType::HoldCancel => return frame::decode_hold_cancel(data, order).is_ok(),
     }
     true

@@ -263,6 +263,7 @@ pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
             | capability::SENDER_HOLD
             | capability::OVERLAP
             | capability::ACKNOWLEDGEMENTS
+            | capability::NOTES
             | if relays { capability::RELAY } else { 0 }
             | if has_planned { capability::PLANNED_RING } else { 0 },
         ring: shared.negotiation.ring(),

@@ -13,6 +13,7 @@ use crate::health::Refusal;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::Ring;
 use crate::service::Message;
+use crate::stats::NoteCounts;
 use crate::time::{Instant, Span};
 
 /// How long a malformed message shows in the health report.
@@ -46,6 +47,7 @@ pub struct Shared {
     pub now: Instant,
     pub traffic: Traffic,
     pub counters: Counters,
+    pub notes: NoteCounts,
     /// The sender of the latest malformed message, and the time of its delivery.
     malformed: Option<(NodeId, Instant)>,
 }
@@ -61,6 +63,7 @@ impl Shared {
             now: Instant(0),
             traffic: Traffic::default(),
             counters: Counters::default(),
+            notes: NoteCounts::default(),
             malformed: None,
             config,
         }

@@ -21,7 +21,8 @@ impl Statistics {
     /// The ring's statistics now.
     pub fn current(&self, shared: &Shared) -> Stats {
         let ring = &shared.ring;
-        Stats { window: ring.window_stats(), ..self.meter.stats(ring.counters(), ring.waiting().1, shared.now) }
+        let measured = self.meter.stats(ring.counters(), ring.waiting().1, shared.now);
+        Stats { window: ring.window_stats(), notes: shared.notes, ..measured }
     }
 
     /// Creates all keys.

@@ -71,6 +71,7 @@ use crate::wire::acknowledgement::{is_acknowledgement, Acknowledgement};
 use crate::wire::bundle;
 use crate::wire::commit::CommitToken;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, ORDINARY, RECOVERY, RELAYED};
+use crate::wire::note::is_note;
 use crate::wire::status::is_status;
 use crate::wire::token::Token;
 
@@ -355,7 +356,8 @@ impl<M> Ring<M> {
         }
     }
 
-    /// Evensong's own frames have the type of a hold cancel, so that corosync ignores bundles and statuses.
+    /// Evensong's own frames have the type of a hold cancel, so that corosync ignores bundles and statuses. The node
+    /// handles notes itself.
     fn on_cancel_or_extension(&mut self, bytes: &Bytes, order: Order, outputs: &mut Outputs) -> Result<(), Malformed> {
         if bundle::is_bundle(bytes) {
             for frame in bundle::decode(bytes, order).ok_or(Malformed)? {
@@ -366,7 +368,7 @@ impl<M> Ring<M> {
             self.ordering.on_acknowledgement(acknowledgement, self.membership.view(), &self.env, outputs);
         } else if is_status(bytes) {
             self.with_membership(outputs, |membership, call| membership.on_status(bytes, call));
-        } else {
+        } else if !is_note(bytes) {
             let ring = frame::decode_hold_cancel(bytes, order)?;
             self.on_hold_cancel(ring, outputs);
         }

@@ -53,6 +53,8 @@ pub const SENDER_HOLD: u64 = 1 << 13;
 pub const OVERLAP: u64 = 1 << 14;
 /// Flag: the node sends and reads [acknowledgements](crate::wire::acknowledgement) of safe frames.
 pub const ACKNOWLEDGEMENTS: u64 = 1 << 15;
+/// Flag: the node passes [notes](crate::wire::note) to its clients.
+pub const NOTES: u64 = 1 << 16;
 /// The version that this build sends.
 pub const VERSION: u32 = 1;
 /// Flag: the node sends and obeys backpressure messages.

@@ -1,5 +1,5 @@
 //! The keys under `stats.srp`, `stats.pg` and `stats.clear`, as corosync's `cmap_keys(7)` names them, and evensong's
-//! additions under `stats.token` and `stats.window`.
+//! additions under `stats.notes`, `stats.token` and `stats.window`.
 
 use evensong_proto::Value;
 
@@ -22,7 +22,9 @@ const FAILED_GATHERS_MAX: u32 = 3;
 
 /// Whether a key or prefix covers only statistics of the ring.
 pub fn is_ring_stats_key(key: &str) -> bool {
-    ["stats.srp.", "stats.pg.", "stats.token.", "stats.window."].iter().any(|prefix| key.starts_with(prefix))
+    ["stats.srp.", "stats.pg.", "stats.notes.", "stats.token.", "stats.window."]
+        .iter()
+        .any(|prefix| key.starts_with(prefix))
 }
 
 /// The statistics that setting `key` clears, if any.
@@ -55,7 +57,7 @@ impl RingStatsKeys {
     }
 
     /// All keys with their values.
-    pub fn all(&self, stats: &Stats) -> [(&'static str, Value); 37] {
+    pub fn all(&self, stats: &Stats) -> [(&'static str, Value); 40] {
         let base = &self.base;
         let (now, before) = (&stats.ring, &base.ring);
         let ms = |span: Span| Value::U32((span.0 / 1_000_000) as u32);
@@ -98,6 +100,9 @@ impl RingStatsKeys {
             ("stats.pg.msg_queue_avail", Value::U32(stats.queue_free)),
             // Evensong never reserves queue space: a message is queued when it is accepted.
             ("stats.pg.msg_reserved", Value::U32(0)),
+            ("stats.notes.sent", Value::U64(stats.notes.sent - base.notes.sent)),
+            ("stats.notes.delivered", Value::U64(stats.notes.delivered - base.notes.delivered)),
+            ("stats.notes.dropped", Value::U64(stats.notes.dropped - base.notes.dropped)),
             (TOKEN_ROTATION, Value::U64(stats.token_rotation.0)),
             ("stats.window.bytes", Value::U64(stats.window.bytes)),
             ("stats.window.frames", Value::U32(stats.window.frames)),

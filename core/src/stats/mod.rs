@@ -34,6 +34,19 @@ pub struct Stats {
     pub queue_free: u32,
     /// The congestion window.
     pub window: WindowStats,
+    /// The notes of replicas.
+    pub notes: NoteCounts,
+}
+
+/// Counts of the notes by which replicas acknowledge updates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct NoteCounts {
+    /// Notes of local clients that were passed on.
+    pub sent: u64,
+    /// Notes that were given to local clients.
+    pub delivered: u64,
+    /// Notes that exceeded their client's rate, were malformed, or had no addressee that takes notes.
+    pub dropped: u64,
 }
 
 /// The congestion window in use. A ring of one uses none, and reports the configured values.

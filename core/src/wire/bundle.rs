@@ -10,6 +10,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::acknowledgement::is_acknowledgement;
 use super::frame::{hold_cancel, FrameType, HOLD_CANCEL};
+use super::note::is_note;
 
 const MAGIC: [u8; 4] = *b"evb1";
 const TYPE_AT: usize = 3;
@@ -25,10 +26,10 @@ pub fn is_bundle(frame: &[u8]) -> bool {
 }
 
 /// The frame type under which a frame is counted in the statistics. A bundle counts as a multicast, and an
-/// acknowledgement is not counted.
+/// acknowledgement or a note is not counted.
 #[inline]
 pub fn counted_type(frame: &[u8]) -> Option<u8> {
-    if is_acknowledgement(frame) {
+    if is_acknowledgement(frame) || is_note(frame) {
         return None;
     }
     frame.get(TYPE_AT).map(|kind| if is_bundle(frame) { FrameType::Mcast as u8 } else { *kind })

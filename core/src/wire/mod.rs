@@ -5,6 +5,7 @@ pub mod bundle;
 pub mod commit;
 pub mod frame;
 pub mod join;
+pub mod note;
 pub mod service;
 pub mod status;
 pub mod sync;

@@ -93,6 +93,7 @@ impl Outputs {
                 Output::BurstDeliver { to, node, pid, own } => {
                     server.deliver_burst(to, &Burst { node, pid, lens, records: body }, own);
                 }
+                Output::CpgNote { to, note } => server.deliver(to, &Event::CpgNote(&note)),
                 Output::CpgConfchg { to, change } => server.deliver_confchg(to, &change, node.is_in_group(to)),
                 Output::CpgTotemConfchg { to, change } => server.deliver(to, &Event::CpgTotemConfchg(&change)),
                 Output::EvsConfchg { to, change } => server.deliver_evs_confchg(to, &change, &node.addresses()),

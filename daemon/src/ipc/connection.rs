@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::NodeId;
-use evensong_proto::{CpgConfchg, Payload, Reply, Request, TotemConfchg};
+use evensong_proto::{CpgConfchg, Note, Payload, Reply, Request, TotemConfchg};
 use evensong_shm::Body;
 
 use super::backlog::{Backlog, Queued, SharedBody};
@@ -49,6 +49,8 @@ pub struct Incoming {
 pub enum Event<'a> {
     /// A cpg message; `data` holds the bytes of `payload`.
     CpgDeliver { node: NodeId, pid: u32, payload: Payload, data: &'a [Body<'a>] },
+    /// A note, which only a native client can ask for.
+    CpgNote(&'a Note),
     /// An evs message.
     EvsDeliver { node: NodeId, data: Body<'a> },
     /// A membership change of the client's group.

@@ -9,6 +9,7 @@
 //! | the same, zero-copy | [`LENT`] | node | pid | offset u32 in the zero-copy area, length u32 |
 //! | `LOAN_BACK` | | offset | length | empty; the daemon has copied the message, so the client may free the block |
 //! | `CPG_PARTIAL_DELIVER` | part | node | pid | prefix (16 bytes: total length u32, zeros), fragment |
+//! | `CPG_NOTE` | | node | pid | note |
 //! | `CPG_CONFCHG` | | | | name; counts of members, left, joined u32 each; the lists (node, pid, reason) |
 //! | `CPG_TOTEM_CONFCHG`, `EVS_CONFCHG` | | | | see below |
 //! | `EVS_DELIVER` | | node | | message |
@@ -23,7 +24,7 @@ use super::fields;
 use super::layout::RecordHeader;
 use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use crate::ids::{NodeId, RingId, NODES_MAX};
-use crate::{CpgConfchg, Part, TotemConfchg};
+use crate::{CpgConfchg, Note, Part, TotemConfchg};
 
 /// Kinds of events.
 #[allow(missing_docs)]
@@ -33,6 +34,7 @@ pub mod kind {
     pub const CPG_CONFCHG: u16 = 0x0283;
     pub const CPG_TOTEM_CONFCHG: u16 = 0x0284;
     pub const LOAN_BACK: u16 = 0x0285;
+    pub const CPG_NOTE: u16 = 0x0286;
     pub const EVS_DELIVER: u16 = 0x1481;
     pub const EVS_CONFCHG: u16 = 0x1482;
 }
@@ -45,6 +47,11 @@ pub const PARTIAL_PREFIX: usize = 16;
 /// Header of a `CPG_DELIVER` record.
 pub fn cpg_deliver(node: NodeId, pid: u32, len: u32) -> RecordHeader {
     RecordHeader { len, kind: kind::CPG_DELIVER, flags: 0, a: node.0, b: pid }
+}
+
+/// Header of a `CPG_NOTE` record.
+pub fn cpg_note(note: &Note) -> RecordHeader {
+    RecordHeader { len: note.data.len() as u32, kind: kind::CPG_NOTE, flags: 0, a: note.node.0, b: note.pid }
 }
 
 /// Flag of a `CPG_DELIVER` whose message is the client's own, still in its zero-copy area.

@@ -15,6 +15,7 @@
 //! | the same, zero-copy | guarantee, [`LENT`] | offset in the zero-copy area | nothing; `b` is the length |
 //! | the same, offered | guarantee, [`LENT`], [`OFFERED`] | as above | as above |
 //! | `CPG_PARTIAL_MCAST` | guarantee, part << 8 | total length | fragment of the message |
+//! | `CPG_NOTE` | | | the addressee's node u32 and pid u32, note |
 //! | `CPG_MEMBERSHIP` | | | name |
 //! | `CPG_ITERATION_START` | | | iteration kind u32, 0 u32, name |
 //! | `CPG_ITERATION_NEXT`, `CPG_ITERATION_END` | | | iteration u64 |
@@ -32,8 +33,8 @@ use super::control::{self, ControlRequest};
 use super::fields::{self, EVS_GROUP_SIZE};
 use super::layout::{RecordHeader, Service, MAX_ATOMIC};
 use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
-use crate::ids::{EvsGroup, GroupName};
-use crate::{fallible, Guarantee, IterationKind, Part, Payload, Request, Status};
+use crate::ids::{EvsGroup, GroupName, NodeId};
+use crate::{fallible, Guarantee, IterationKind, Note, Part, Payload, Request, Status, NOTE_MAX};
 
 /// Whether groups and a message of `len` bytes fit into one evs message.
 pub fn evs_fits(groups: usize, len: usize) -> bool {
@@ -55,6 +56,7 @@ pub mod kind {
     pub const CPG_ITERATION_NEXT: u16 = 0x0208;
     pub const CPG_ITERATION_END: u16 = 0x0209;
     pub const CPG_FINALIZE: u16 = 0x020a;
+    pub const CPG_NOTE: u16 = 0x020b;
     pub const EVS_JOIN: u16 = 0x1401;
     pub const EVS_LEAVE: u16 = 0x1402;
     pub const EVS_MCAST_JOINED: u16 = 0x1403;
@@ -81,8 +83,12 @@ pub const JOIN_EXPENDABLE: u32 = 1 << 16;
 /// configuration is sent twice, first as a transitional one. Daemons up to 0.6.0 ignore the flag, and the client
 /// recognizes them by that.
 pub const JOIN_TRANSITIONAL: u32 = 1 << 17;
+/// Flag of a `CPG_JOIN`: the client sends and receives notes. The daemon confirms that with an empty note from the
+/// client itself, after the events of its join. Daemons up to 0.7.0 ignore the flag, and disconnect a client that sends
+/// a note.
+pub const JOIN_NOTES: u32 = 1 << 18;
 /// The flags of a `CPG_JOIN` that only native clients can set.
-pub const JOIN_NATIVE_FLAGS: u32 = JOIN_EXPENDABLE | JOIN_TRANSITIONAL;
+pub const JOIN_NATIVE_FLAGS: u32 = JOIN_EXPENDABLE | JOIN_TRANSITIONAL | JOIN_NOTES;
 
 /// Flag of a `CPG_MCAST` whose message is in the client's zero-copy area.
 pub const LENT: u16 = 0x100;
@@ -142,7 +148,7 @@ fn header_fault(field: &'static str, fault: Fault) -> BadRequest {
 /// The service that serves a kind.
 pub fn service(kind: u16) -> Option<Service> {
     match kind {
-        kind::CPG_JOIN..=kind::CPG_FINALIZE => Some(Service::Cpg),
+        kind::CPG_JOIN..=kind::CPG_NOTE => Some(Service::Cpg),
         kind::EVS_JOIN..=kind::EVS_ADDRESSES => Some(Service::Evs),
         _ => control::service(kind),
     }
@@ -150,8 +156,12 @@ pub fn service(kind: u16) -> Option<Service> {
 
 /// Whether a request of this kind is answered by a reply.
 pub fn is_synchronous(kind: u16) -> bool {
-    service(kind).is_some()
-        && !matches!(kind, kind::CPG_MCAST | kind::EVS_MCAST_JOINED | kind::EVS_MCAST_GROUPS | crate::saf::PUBLISH)
+    service(kind).is_some() && !is_message(kind) && kind != kind::CPG_NOTE
+}
+
+/// Whether a request of this kind is a message that its library reports as sent without a reply.
+pub fn is_message(kind: u16) -> bool {
+    matches!(kind, kind::CPG_MCAST | kind::EVS_MCAST_JOINED | kind::EVS_MCAST_GROUPS | crate::saf::PUBLISH)
 }
 
 /// Whether a call of this kind may be posted in the control page. It then need not wait behind queued messages.
@@ -232,6 +242,7 @@ pub fn decode(header: &RecordHeader, args: &[u8], payload: Payload) -> Result<Re
         kind::CPG_ITERATION_NEXT => Request::CpgIterationNext { iteration: reader.u64("iteration")? },
         kind::CPG_ITERATION_END => Request::CpgIterationEnd { iteration: reader.u64("iteration")? },
         kind::CPG_FINALIZE => Request::CpgFinalize,
+        kind::CPG_NOTE => decode_note(&mut reader)?,
         kind::EVS_JOIN => Request::EvsJoin { groups: decode_groups(&mut reader, EVS_JOIN_GROUPS_MAX + 1)? },
         kind::EVS_LEAVE => Request::EvsLeave { groups: decode_groups(&mut reader, usize::MAX)? },
         kind::EVS_MEMBERSHIP => Request::EvsMembership,
@@ -275,6 +286,16 @@ fn decode_partial(header: &RecordHeader, payload: Payload) -> Result<Request, Ba
         return Err(header_fault("total length", Fault::Value));
     }
     Ok(Request::CpgPartialMcast { guarantee: guarantee(header)?, part, total: header.a, payload })
+}
+
+fn decode_note(reader: &mut Reader<'_>) -> Result<Request, BadRequest> {
+    let node = NodeId(reader.u32("node")?);
+    let pid = reader.u32("pid")?;
+    if reader.left() > NOTE_MAX {
+        return Err(reader.error("note", Fault::TooMany).into());
+    }
+    let data = reader.take(reader.left(), "note")?.to_vec();
+    Ok(Request::CpgNote(Box::new(Note { node, pid, data })))
 }
 
 fn decode_mcast_groups(
@@ -325,6 +346,15 @@ pub fn cpg_join(pid: u32, group: &GroupName, flags: u32) -> Vec<u8> {
 /// Arguments of `CPG_LEAVE`.
 pub fn cpg_leave(pid: u32, group: &GroupName) -> Vec<u8> {
     cpg_join(pid, group, 0)
+}
+
+/// Arguments of `CPG_NOTE`.
+pub fn cpg_note(node: NodeId, pid: u32, data: &[u8]) -> Vec<u8> {
+    body(|writer| {
+        writer.u32(node.0);
+        writer.u32(pid);
+        writer.bytes(data);
+    })
 }
 
 /// Arguments of `CPG_MEMBERSHIP`.

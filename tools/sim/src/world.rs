@@ -847,6 +847,7 @@ impl World {
                 return host.endpoint().expect("only knet has session keys").step_session(*step, capable);
             }
             Output::BurstDeliver { .. } => unreachable!("`drain` splits it into messages"),
+            Output::CpgNote { .. } => unreachable!("no simulated client asks for notes"),
             Output::Shutdown { .. } => {
                 self.shut_down = Some(at);
                 Ok(())

@@ -28,6 +28,7 @@ mod invalid;
 mod knet;
 mod leases;
 mod logs;
+mod notes;
 mod panics;
 mod registry;
 mod rest;
@@ -187,6 +188,7 @@ impl Cluster {
                     };
                     seen.push(format!("[{}] -{} +{}", list(&change.members), list(&change.left), list(&change.joined)));
                 }
+                Output::CpgNote { note, .. } => seen.push(format!("note {}:{}", note.node.0, text_of(&note.data))),
                 Output::EvsDeliver { payload, .. } => seen.push(text_of(node.payload(payload))),
                 Output::EvsConfchg { change, .. } => {
                     let kind = if change.transitional { "transitional" } else { "regular" };

@@ -35,6 +35,9 @@ impl Cpg {
         if self.groups.insert(index, origin, join.pid) {
             self.complete_join(index, origin, join.pid);
             self.notify(index, &[listed((origin, join.pid), REASON_JOIN)], &[], outputs);
+            if origin == self.me {
+                self.confirm_notes(index, join.pid, outputs);
+            }
         }
     }
 

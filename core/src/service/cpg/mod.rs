@@ -10,6 +10,7 @@ pub mod compact;
 mod deliver;
 mod groups;
 mod iteration;
+mod notes;
 pub mod requests;
 pub mod wire;
 
@@ -18,12 +19,14 @@ use std::sync::Arc;
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{ClientId, GroupName, NodeId, RingId};
-use evensong_proto::request::{JOIN_EXPENDABLE, JOIN_TRANSITIONAL};
+use evensong_proto::request::{JOIN_EXPENDABLE, JOIN_NOTES, JOIN_TRANSITIONAL};
 use evensong_proto::{CpgMember, IterationKind, Part, Status, TotemConfchg};
 
 pub use self::deliver::Piece;
 use self::groups::{Groups, PROCESSES_MAX};
 use self::iteration::{Item, Iteration};
+use self::notes::Credit;
+pub use self::notes::NOTE_BURST;
 use super::clients::Clients;
 use super::{GroupIndex, Membership, Message};
 use crate::debug::Topics;
@@ -69,6 +72,8 @@ struct Client {
     is_expendable: bool,
     /// Whether the client has joined with [`JOIN_TRANSITIONAL`].
     wants_transitional: bool,
+    /// `None` unless the client has joined with [`JOIN_NOTES`].
+    note_credit: Option<Credit>,
     /// For a finalized client, the leave message to send when its connection closes.
     leave_on_close: Option<Message>,
     /// Whether the client has asked for the initial totem configuration and has not received it yet.
@@ -201,6 +206,7 @@ impl Cpg {
         state.initial_due = wants_initial;
         state.is_expendable = flags & JOIN_EXPENDABLE != 0;
         state.wants_transitional = flags & JOIN_TRANSITIONAL != 0;
+        state.note_credit = if flags & JOIN_NOTES != 0 { Some(Credit::default()) } else { None };
         state.joined = Some(Joined { group: index, pid, state: State::JoinStarted });
         Ok(Message::CpgJoin(Box::new(Membership { group: *group, pid, reason: REASON_JOIN })))
     }

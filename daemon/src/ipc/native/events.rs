@@ -76,6 +76,9 @@ impl EventQueue {
             Event::CpgDeliver { node, pid, payload, data } => {
                 return self.push_record(memory, event::cpg_deliver(node, pid, payload.len()), data, shared, backlog);
             }
+            Event::CpgNote(note) => {
+                return self.push_record(memory, event::cpg_note(note), &[Body::of_slice(&note.data)], shared, backlog);
+            }
             Event::EvsDeliver { node, data } => {
                 return self.push_record(memory, event::evs_deliver(node, data.len()), &[data], shared, backlog);
             }

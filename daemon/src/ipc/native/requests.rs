@@ -210,7 +210,7 @@ impl RequestQueue {
         // The limit holds even if the client rewrites its records meanwhile.
         let records = records.take((memory.requests().size() / record_size(0)) as usize);
         // An offer is reported as sent only after the daemon has read it.
-        let is_accepted = |header: &RecordHeader| !request::is_synchronous(header.kind) && !request::is_offered(header);
+        let is_accepted = |header: &RecordHeader| request::is_message(header.kind) && !request::is_offered(header);
         records.filter(|record| is_accepted(&record.header)).count() as u64
     }
 

@@ -56,7 +56,10 @@ impl EventQueue {
             Event::Control(ControlEvent::Cmap(event)) => cmap::event(out, event),
             Event::Control(ControlEvent::Quorum(event)) => quorum::event(out, event, quorum_model),
             Event::Control(ControlEvent::Votequorum(event)) => votequorum::event(out, event),
-            Event::EvsDeliver { .. } | Event::EvsConfchg(_) | Event::Control(ControlEvent::Saf(_)) => return Ok(()),
+            Event::CpgNote(_)
+            | Event::EvsDeliver { .. }
+            | Event::EvsConfchg(_)
+            | Event::Control(ControlEvent::Saf(_)) => return Ok(()),
         }
         self.check_size(body)?;
         if backlog.may_bypass(shared) && self.ring.push(&self.message, body)? {

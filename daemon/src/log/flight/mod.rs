@@ -130,7 +130,7 @@ pub fn note(level: Level, subsystem: Subsystem, text: &str) {
 }
 
 impl Traffic {
-    /// Records a frame. Data messages are only counted, and acknowledgements are ignored.
+    /// Records a frame. Data messages are only counted, and acknowledgements and notes are ignored.
     pub fn note(&mut self, way: Direction, frame: &[u8]) {
         const TOKEN: u8 = FrameType::Token as u8;
         match bundle::counted_type(frame) {

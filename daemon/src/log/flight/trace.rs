@@ -5,6 +5,7 @@ use evensong_core::run::Run;
 use evensong_core::wire::acknowledgement::{is_acknowledgement, Acknowledgement};
 use evensong_core::wire::bundle;
 use evensong_core::wire::frame::{FrameHeader, FrameType, Mcast};
+use evensong_core::wire::note::{is_note, NoteFrame};
 use evensong_core::wire::status::{is_status, Body, StatusFrame};
 
 use super::frames::{self, list, name, peer, Token};
@@ -46,6 +47,9 @@ fn describe(way: Direction, frame: &[u8]) -> Option<String> {
     }
     if is_acknowledgement(frame) {
         return Some(format!("acknowledgement {peer}: {}", Acknowledgement::decode(frame).ok()?));
+    }
+    if is_note(frame) {
+        return Some(format!("note {peer}: {}", NoteFrame::decode(frame).ok()?));
     }
     if is_status(frame) {
         return Some(describe_status(&peer, StatusFrame::decode(frame).ok()?));

@@ -2,6 +2,7 @@
 
 mod buffers;
 mod event;
+mod note;
 mod offer;
 mod send;
 
@@ -12,6 +13,7 @@ pub use buffers::SharedBuffer;
 use evensong_proto::ids::{GroupName, GROUP_NAME_MAX};
 use evensong_proto::{request, Status};
 pub use event::{Event, GroupChange, Message};
+pub use note::{send_note, NoteOrEvent};
 pub use send::{send, try_send};
 
 use crate::Connection;
@@ -19,7 +21,7 @@ use crate::Connection;
 /// The pause before a join or leave is repeated.
 const BUSY_PAUSE: Duration = Duration::from_micros(200);
 
-/// Joins a group as the calling process. `flags` are those of `cpg_model_v1_data_t`, and optionally `JOIN_EXPENDABLE`.
+/// Joins a group as the calling process. `flags` are those of `cpg_model_v1_data_t`, and any `JOIN_NATIVE_FLAGS`.
 pub fn join(connection: &Connection, group: &GroupName, flags: u32) -> Result<(), Status> {
     call_until_accepted(connection, request::kind::CPG_JOIN, &request::cpg_join(std::process::id(), group, flags))
 }

@@ -1,5 +1,6 @@
 //! Client requests as typed values, independent of the IPC protocol that carried them.
 
+use super::Note;
 use crate::control::ControlRequest;
 use crate::ids::{EvsGroup, GroupName};
 
@@ -97,7 +98,7 @@ pub enum Request {
         pid: u32,
         /// Group to join.
         group: Box<GroupName>,
-        /// Model flags. Bit 0 asks for the initial totem configuration, and bits 16 and 17 are `JOIN_NATIVE_FLAGS`.
+        /// Model flags. Bit 0 asks for the initial totem configuration, and bits 16 to 18 are `JOIN_NATIVE_FLAGS`.
         flags: u32,
     },
     /// cpg_leave (synchronous).
@@ -127,6 +128,8 @@ pub enum Request {
         /// The fragment.
         payload: Payload,
     },
+    /// A note for another member of the group (no reply).
+    CpgNote(Box<Note>),
     /// cpg_membership_get (synchronous).
     CpgMembership {
         /// Group asked about.
@@ -217,6 +220,7 @@ impl Request {
             | Request::CpgFinalize
             | Request::CpgMcast { .. }
             | Request::CpgPartialMcast { .. }
+            | Request::CpgNote(_)
             | Request::CpgMembership { .. }
             | Request::CpgLocalGet
             | Request::CpgIterationStart { .. }
