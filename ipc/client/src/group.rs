@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use evensong_connection::{cpg, Receiver, Service};
 use evensong_proto::event::kind;
-use evensong_proto::ids::GroupName;
+use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::Status;
 
 use crate::daemon::{group_name, retry};
@@ -152,13 +152,21 @@ impl Group {
         self.find()?.then(|| self.take()).transpose()
     }
 
-    /// As [`Group::try_recv`], with the details that an [`Event`] omits.
+    /// As [`Group::try_recv`], with notes, and with the details that an [`Event`] omits.
     #[inline]
-    pub(crate) fn try_recv_raw(&mut self) -> Result<Option<cpg::Event<'_>>> {
+    pub(crate) fn try_recv_raw(&mut self) -> Result<Option<cpg::NoteOrEvent<'_>>> {
         if !self.find()? {
             return Ok(None);
         }
         self.receiver.take().map(Some).map_err(from_status)
+    }
+
+    /// Sends a note, if the daemon has confirmed that it carries notes. A full queue drops it, as the network could.
+    pub(crate) fn send_note(&self, addressee: Member, note: &[u8]) -> Result<()> {
+        match cpg::send_note(self.receiver.connection(), NodeId(addressee.node), addressee.pid, note) {
+            Ok(()) | Err(Status::TryAgain) => Ok(()),
+            Err(status) => Err(from_status(status)),
+        }
     }
 
     /// Leaves the group, and returns once the daemon has taken all queued messages. Unread events are dropped.

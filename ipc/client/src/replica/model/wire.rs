@@ -42,6 +42,28 @@ pub struct Chunk<'a> {
     pub data: &'a [u8],
 }
 
+/// Says that its sender holds the log of its view up to an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ack {
+    pub index: u64,
+    /// The tag of the sender's notes in this view; `None` if it takes no part in notes.
+    pub tag: Option<u64>,
+}
+
+/// An acknowledgement that travels outside the group's order: the tag and the index, without a version or a type.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Note {
+    pub tag: u64,
+    pub index: u64,
+}
+
+/// An entry as its author sends it. A barrier has no update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Proposal<'a> {
+    pub id: u64,
+    pub update: Option<&'a [u8]>,
+}
+
 /// One message between replicas, which travels as one cpg message. It is unrelated to the frames of Totem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
@@ -54,9 +76,9 @@ pub enum Frame<'a> {
     /// A type 1 that ends early is reserved: it marks a replica of release 0.6.0 or earlier (see `older_report`).
     Report(Box<Report>),
     /// Type 2: the id and the update. Type 3, a barrier: the id.
-    Entry { id: u64, update: Option<&'a [u8]> },
-    /// Type 4: the sender holds the view's log up to this index.
-    Ack(u64),
+    Entry(Proposal<'a>),
+    /// Type 4: the index, and the tag if there is one. Release 0.7.0 neither sends nor reads a tag.
+    Ack(Ack),
     /// Type 5: the sender needs a snapshot from the view's donor.
     Request,
     /// Type 6: a part of the snapshot of the view's donor.
@@ -82,6 +104,21 @@ pub enum Frame<'a> {
     Compare,
     /// Type 15: the index of that end, and 0, or 1 and the sender's digest.
     Digest { index: u64, digest: Option<u64> },
+    /// Type 16: the number of participants, and the index that each is known to hold, in the order of their ids. Type 17
+    /// appends the fields of type 2, and type 18 those of type 3. They are sent only if all participants have a tag.
+    News { held: Vec<u64>, entry: Option<Proposal<'a>> },
+}
+
+impl Note {
+    pub fn encode(self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        put_u64s(&mut bytes, [self.tag, self.index]);
+        bytes
+    }
+
+    pub fn decode(mut bytes: &[u8]) -> Option<Note> {
+        Some(Note { tag: take_u64(&mut bytes)?, index: take_u64(&mut bytes)? })
+    }
 }
 
 impl Need {
@@ -110,9 +147,10 @@ impl<'a> Frame<'a> {
         };
         match *self {
             Frame::Report(ref report) => put(1, &report_fields(report), &account_bytes(report.account.as_ref())),
-            Frame::Entry { id, update: Some(update) } => put(2, &[id], update),
-            Frame::Entry { id, update: None } => put(3, &[id], &[]),
-            Frame::Ack(index) => put(4, &[index], &[]),
+            Frame::Entry(Proposal { id, update: Some(update) }) => put(2, &[id], update),
+            Frame::Entry(Proposal { id, update: None }) => put(3, &[id], &[]),
+            Frame::Ack(Ack { index, tag: None }) => put(4, &[index], &[]),
+            Frame::Ack(Ack { index, tag: Some(tag) }) => put(4, &[index, tag], &[]),
             Frame::Request => put(5, &[], &[]),
             Frame::Chunk(Chunk { total, offset, data }) => put(6, &[total, offset], data),
             Frame::Failure(text) => put(7, &[], text),
@@ -132,6 +170,16 @@ impl<'a> Frame<'a> {
             Frame::Compare => put(14, &[], &[]),
             Frame::Digest { index, digest: None } => put(15, &[index, 0], &[]),
             Frame::Digest { index, digest: Some(digest) } => put(15, &[index, 1, digest], &[]),
+            Frame::News { ref held, entry } => {
+                let mut fields = vec![held.len() as u64];
+                fields.extend(held);
+                fields.extend(entry.map(|entry| entry.id));
+                match entry {
+                    None => put(16, &fields, &[]),
+                    Some(Proposal { update: Some(update), .. }) => put(17, &fields, update),
+                    Some(Proposal { update: None, .. }) => put(18, &fields, &[]),
+                }
+            }
         }
     }
 
@@ -141,9 +189,9 @@ impl<'a> Frame<'a> {
         let mut field = || take_u64(&mut rest);
         Some(match kind {
             1 => Frame::Report(Box::new(take_report(&mut rest)?)),
-            2 => Frame::Entry { id: field()?, update: Some(rest) },
-            3 => Frame::Entry { id: field()?, update: None },
-            4 => Frame::Ack(field()?),
+            2 => Frame::Entry(take_update(rest)?),
+            3 => Frame::Entry(take_barrier(rest)?),
+            4 => Frame::Ack(Ack { index: field()?, tag: field() }),
             5 => Frame::Request,
             6 => Frame::Chunk(take_chunk(rest)?),
             7 => Frame::Failure(rest),
@@ -159,9 +207,25 @@ impl<'a> Frame<'a> {
             13 => Frame::Promise,
             14 => Frame::Compare,
             15 => Frame::Digest { index: field()?, digest: take_option(&mut rest, take_u64)? },
+            16 => Frame::News { held: take_indexes(&mut rest)?, entry: None },
+            17 => Frame::News { held: take_indexes(&mut rest)?, entry: Some(take_update(rest)?) },
+            18 => Frame::News { held: take_indexes(&mut rest)?, entry: Some(take_barrier(rest)?) },
             _ => return None,
         })
     }
+}
+
+fn take_update(mut bytes: &[u8]) -> Option<Proposal<'_>> {
+    Some(Proposal { id: take_u64(&mut bytes)?, update: Some(bytes) })
+}
+
+fn take_barrier(mut bytes: &[u8]) -> Option<Proposal<'_>> {
+    Some(Proposal { id: take_u64(&mut bytes)?, update: None })
+}
+
+/// It stops at the end of the bytes, so a false count allocates nothing.
+fn take_indexes(bytes: &mut &[u8]) -> Option<Vec<u64>> {
+    (0..take_u64(bytes)?).map(|_| take_u64(bytes)).collect()
 }
 
 fn take_chunk(mut bytes: &[u8]) -> Option<Chunk<'_>> {

@@ -2,12 +2,16 @@
 //!
 //! The replica first *adopts* the view's log, for which it may need a transfer. From then on it logs each entry that
 //! the group delivers, acknowledges what it holds, and applies what a majority holds. It also helps other members to
-//! get the log. The methods are in three groups: the path of an entry, the adoption of the log, and transfers.
+//! get the log. The methods are in four groups: the path of an entry, acknowledgements, the adoption of the log, and
+//! transfers.
 
 use std::time::{Duration, Instant};
 
+use super::acknowledger::{Acknowledger, Route};
 use super::donors::Holders;
 use super::ledger::Ledger;
+use super::news::News;
+use super::notes::Notes;
 use super::queue::{Call, Queue};
 use super::tally::Tally;
 use super::view::View;
@@ -15,7 +19,7 @@ use super::Offer;
 use crate::replica::model::current::{Current, Outcome};
 use crate::replica::model::image;
 use crate::replica::model::log::{Entry, Log};
-use crate::replica::model::wire::{Chunk, Frame, Need};
+use crate::replica::model::wire::{Ack, Chunk, Frame, Need, Note, Proposal};
 use crate::replica::model::work::Done;
 use crate::replica::public::{self, StateMachine, Version, Wait};
 use crate::replica::transfer::{Donation, Reception, Refusal, Role};
@@ -23,6 +27,8 @@ use crate::{Error, Member, Result};
 
 /// The maximum bytes of entries that a replica buffers while it waits for a snapshot, or while it writes one.
 pub const BUFFERED_MAX: usize = 256 << 20;
+/// A longer update carries no news, so that no message exceeds the size limit because of it.
+const CARRIER_MAX: usize = 64 << 10;
 
 pub struct Active {
     me: Member,
@@ -32,9 +38,11 @@ pub struct Active {
     donation: Donation,
     must_promise: bool,
     has_asked_to_vote: bool,
-    /// The last index that this replica has acknowledged. One acknowledgement is in flight at a time, so each covers
-    /// more entries as the load rises.
-    sent_ack: Option<u64>,
+    acknowledger: Acknowledger,
+    notes: Notes,
+    /// The note that is to be sent, and its addressee.
+    outgoing: Option<(Member, Note)>,
+    news: News,
 }
 
 /// How much of the view's log a replica has. Its ledger stays as it was until the replica adopts that log.
@@ -48,7 +56,8 @@ enum Holding {
 }
 
 impl Active {
-    pub fn new(me: Member, view: View, ledger: &Ledger, now: Instant) -> Active {
+    /// `tag` is for this replica's notes, if its daemon carries any.
+    pub fn new(me: Member, view: View, tag: Option<u64>, ledger: &Ledger, now: Instant) -> Active {
         let base = view.base().position;
         let mut entries = Log::new(Version::at(base));
         entries.push(view.first_entry());
@@ -66,6 +75,7 @@ impl Active {
         let role = if view.donor() == me { Role::Donor } else { Role::Substitute };
         let must_promise = view.needs_promises();
         let tally = Tally::new(&view);
+        let notes = Notes::new(tag, view.participants().len());
         Active {
             me,
             view,
@@ -74,18 +84,29 @@ impl Active {
             donation: Donation::new(role, now),
             must_promise,
             has_asked_to_vote: false,
-            sent_ack: None,
+            acknowledger: Acknowledger::default(),
+            notes,
+            outgoing: None,
+            news: News::default(),
         }
     }
 
     /// Handles a frame that belongs to the view. After an error, the replica must stop.
     pub fn on_frame(&mut self, sender: Member, frame: Frame<'_>, ledger: &mut Ledger, now: Instant) -> Result<()> {
-        let Some(&author) = self.view.participants().get(&sender) else { return Ok(()) };
+        if !self.view.participants().contains_key(&sender) {
+            return Ok(());
+        }
         // A member sends its promise first, so any frame of the view proves that promise.
         self.on_promise(sender, ledger);
         match frame {
-            Frame::Entry { id, update } => self.on_entry(Entry::new(id, author, update), ledger),
-            Frame::Ack(index) => self.on_ack(sender, index, ledger)?,
+            Frame::Entry(entry) => self.on_entry(sender, entry, ledger, now),
+            Frame::Ack(ack) => self.on_ack(sender, ack, ledger, now)?,
+            Frame::News { held, entry } => {
+                self.on_news(&held, ledger, now)?;
+                if let Some(entry) = entry {
+                    self.on_entry(sender, entry, ledger, now);
+                }
+            }
             Frame::Request => self.on_request(sender, self.view.donor(), Need::Snapshot, now),
             Frame::Ask { donor, need } => self.on_request(sender, donor, need, now),
             Frame::Chunk(chunk) => self.on_chunk(sender, Need::Snapshot, chunk, ledger, now),
@@ -107,13 +128,28 @@ impl Active {
         Ok(())
     }
 
+    /// Multicasts an entry, with the news if there is any. Returns whether the daemon has accepted it.
+    pub fn send_entry(&mut self, entry: Proposal<'_>, offer: &mut Offer<'_>) -> Result<bool> {
+        if self.news == News::Told {
+            return offer(Frame::Entry(entry));
+        }
+        if entry.update.is_some_and(|update| update.len() > CARRIER_MAX) {
+            self.send_news(None, offer)?;
+            return offer(Frame::Entry(entry));
+        }
+        self.send_news(Some(entry), offer)
+    }
+
     /// Logs an entry. Until the replica has adopted the view's log, it keeps the entry aside.
-    fn on_entry(&mut self, entry: Entry, ledger: &mut Ledger) {
+    fn on_entry(&mut self, sender: Member, Proposal { id, update }: Proposal<'_>, ledger: &mut Ledger, now: Instant) {
+        let entry = Entry::new(id, self.view.participants()[&sender], update);
         match &mut self.holding {
             Holding::Nothing(reception) => reception.entries_mut().push(entry),
             Holding::Base(entries) => entries.push(entry),
             Holding::Log => ledger.push(entry),
         }
+        self.acknowledger.on_entry(sender, self.end(ledger), now);
+        self.count_notes(ledger);
     }
 
     /// Whether the entries that it has kept aside exceed their limit.
@@ -123,47 +159,6 @@ impl Active {
             Holding::Base(entries) => entries.bytes() > BUFFERED_MAX,
             Holding::Log => false,
         }
-    }
-
-    /// Acknowledges all that the ledger allows, unless the previous acknowledgement is still in flight.
-    pub fn send_ack(&mut self, ledger: &Ledger, offer: &mut Offer<'_>) -> Result<()> {
-        let Some(index) = ledger.acknowledgeable(&self.view) else { return Ok(()) };
-        let is_in_flight = self.sent_ack != self.tally.ack_of(self.me);
-        if is_in_flight || self.sent_ack >= Some(index) {
-            return Ok(());
-        }
-        let is_sent = offer(Frame::Ack(index))?;
-        if is_sent {
-            self.sent_ack = Some(index);
-        }
-        Ok(())
-    }
-
-    fn on_ack(&mut self, sender: Member, index: u64, ledger: &mut Ledger) -> Result<()> {
-        if index > self.end(ledger) {
-            return Err(Error::Stopped("it has missed an update"));
-        }
-        self.tally.on_ack(sender, index);
-        if self.view.counts(sender) {
-            ledger.on_reached(sender.node, &self.view, index);
-        }
-        self.count_own_log(ledger);
-        if self.held_by_all().is_some() {
-            self.donation.cancel(ledger.jobs());
-        }
-        Ok(())
-    }
-
-    /// Counts what this replica holds towards a commit, and brings its rank up to date.
-    fn count_own_log(&mut self, ledger: &mut Ledger) {
-        if !self.holds_log() {
-            return;
-        }
-        if let Some(index) = ledger.held(&self.view, &self.tally) {
-            self.tally.on_held(self.me, index);
-        }
-        // The commit may have ended a change of the view's sets, so the rank comes second.
-        ledger.update_rank(&self.view, &self.tally);
     }
 
     /// Handles the result of a batch or job, after the ledger has seen it.
@@ -262,6 +257,135 @@ impl Active {
     pub fn held_by_all(&self) -> Option<u64> {
         let acks = self.view.participants().keys().map(|member| self.tally.ack_of(*member));
         acks.min().flatten()
+    }
+}
+
+/// Acknowledgements: ordered ones, notes, and the news that repeats notes in order.
+impl Active {
+    /// Acknowledges all that the ledger allows, if that is due. **Rule 14: a note is covered before it leaves.** The
+    /// replica counts its own note at once, which raises its rank.
+    pub fn send_ack(&mut self, ledger: &mut Ledger, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
+        let Some(index) = ledger.acknowledgeable(&self.view) else { return Ok(()) };
+        let Some(route) = self.acknowledger.route(index, self.notes.is_open(), now) else { return Ok(()) };
+        match route {
+            Route::Ordered => {
+                let is_sent = offer(Frame::Ack(Ack { index, tag: self.notes.tag() }))?;
+                if !is_sent {
+                    return Ok(());
+                }
+            }
+            Route::Note(writer) => {
+                self.count(self.me, index, ledger);
+                if writer == self.me {
+                    self.news.on_note();
+                } else {
+                    self.outgoing = self.notes.tag().map(|tag| (writer, Note { tag, index }));
+                }
+            }
+        }
+        self.acknowledger.on_sent(route, index, now);
+        Ok(())
+    }
+
+    pub fn take_note(&mut self) -> Option<(Member, Note)> {
+        self.outgoing.take()
+    }
+
+    fn on_ack(&mut self, sender: Member, ack: Ack, ledger: &mut Ledger, now: Instant) -> Result<()> {
+        self.count_ordered(sender, ack.index, ledger)?;
+        if sender == self.me {
+            self.acknowledger.on_own_ack(ack.index, now);
+        }
+        if self.held_by_all().is_some() {
+            self.donation.cancel(ledger.jobs());
+        }
+        if let Some(tag) = ack.tag {
+            self.notes.on_tag(sender, tag);
+            self.count_notes(ledger);
+        }
+        Ok(())
+    }
+
+    pub fn on_note(&mut self, sender: Member, note: Note, ledger: &mut Ledger) {
+        self.notes.on_note(sender, note);
+        self.count_notes(ledger);
+    }
+
+    /// The ring has ended, and the view goes on until the next one, as it does only in memory.
+    pub fn close_notes(&mut self) {
+        self.notes.close();
+    }
+
+    fn count_notes(&mut self, ledger: &mut Ledger) {
+        while let Some((member, index)) = self.notes.take_countable(self.end(ledger)) {
+            self.count(member, index, ledger);
+            self.news.on_note();
+        }
+    }
+
+    /// Multicasts the news if it has waited in vain for an entry.
+    pub fn send_due_news(&mut self, has_calls: bool, offer: &mut Offer<'_>, now: Instant) -> Result<()> {
+        let is_due = self.news.poll(has_calls, now);
+        if is_due {
+            self.send_news(None, offer)?;
+        }
+        Ok(())
+    }
+
+    fn send_news(&mut self, entry: Option<Proposal<'_>>, offer: &mut Offer<'_>) -> Result<bool> {
+        let acks = self.view.participants().keys().map(|member| self.tally.ack_of(*member));
+        let held = acks.map(|ack| ack.expect("notes begin when all have acknowledged")).collect();
+        let is_sent = offer(Frame::News { held, entry })?;
+        if is_sent {
+            self.news = News::Told;
+        }
+        Ok(is_sent)
+    }
+
+    fn on_news(&mut self, held: &[u64], ledger: &mut Ledger, now: Instant) -> Result<()> {
+        let participants = Vec::from_iter(self.view.participants().keys().copied());
+        for (member, &index) in participants.into_iter().zip(held) {
+            self.count_ordered(member, index, ledger)?;
+            if member == self.me {
+                self.acknowledger.on_news(index, now);
+            }
+        }
+        Ok(())
+    }
+
+    /// The order has the entries before any message that speaks of them.
+    fn count_ordered(&mut self, member: Member, index: u64, ledger: &mut Ledger) -> Result<()> {
+        if index > self.end(ledger) {
+            return Err(Error::Stopped("it has missed an update"));
+        }
+        self.count(member, index, ledger);
+        Ok(())
+    }
+
+    /// Counts that a participant holds the log up to `index`, however that has become known.
+    fn count(&mut self, member: Member, index: u64, ledger: &mut Ledger) {
+        self.tally.on_ack(member, index);
+        if self.view.counts(member) {
+            ledger.on_reached(member.node, &self.view, index);
+        }
+        self.count_own_log(ledger);
+    }
+
+    /// Counts what this replica holds towards a commit, and brings its rank up to date.
+    fn count_own_log(&mut self, ledger: &mut Ledger) {
+        if !self.holds_log() {
+            return;
+        }
+        if let Some(index) = ledger.held(&self.view, &self.tally) {
+            self.tally.on_held(self.me, index);
+        }
+        // The commit may have ended a change of the view's sets, so the rank comes second.
+        ledger.update_rank(&self.view, &self.tally);
+    }
+
+    /// When an ordered acknowledgement or the news becomes due.
+    pub fn deadline(&self) -> Option<Instant> {
+        [self.acknowledger.deadline(), self.news.deadline()].into_iter().flatten().min()
     }
 }
 

@@ -16,7 +16,7 @@ pub struct Cluster {
     pub nodes: u64,
     /// The ids of the configured nodes; empty if they are unknown.
     pub listed: BTreeSet<u32>,
-    /// Whether the ring has ended, so that a message may follow a gap. Only a replica with a directory is told.
+    /// Whether the ring has ended, so that a message may follow a gap. It is set only with a directory.
     pub is_transitional: bool,
 }
 

@@ -14,7 +14,8 @@
 //!   is sent after such a gap is delivered only in the next view, and that includes an acknowledgement. The entries
 //!   that some member has acknowledged within a view thus have no gap on any member, so a rank covers only those.
 //!
-//! A replica with a directory follows further rules, which `docs/internals/REPLICATION.md` explains.
+//! A replica with a directory follows further rules, and so does a *note*, an acknowledgement outside the group's order.
+//! `docs/internals/REPLICATION.md` explains both.
 //!
 //! `Protocol` routes events between these parts. Its caller passes in the time and the application's state, and takes
 //! out the messages and the work for the disk.
@@ -29,6 +30,7 @@
 //! | `Comparer` | when the states are compared, and which of them is wrong |
 //! | `Lease` | when a hung candidate of an election departs |
 
+mod acknowledger;
 mod active;
 mod branches;
 mod change;
@@ -43,8 +45,11 @@ mod journal;
 mod lease;
 mod ledger;
 mod lineage;
+mod news;
+mod notes;
 mod older;
 mod queue;
+mod repair;
 mod reporter;
 mod snapshots;
 mod speakers;
@@ -73,7 +78,7 @@ use self::reporter::Reporter;
 pub use self::tally::Tally;
 pub use self::view::View;
 use crate::replica::model::current::{Current, Outcome};
-use crate::replica::model::wire::{self, Audience, Frame};
+use crate::replica::model::wire::{self, Audience, Frame, Note, Proposal};
 use crate::replica::model::work::{Batch, Done, Recovered};
 use crate::replica::public::{
     Loss, LossHandler, OnLoss, Position, Remark, ReplicaOptions, StateMachine, Version, Wait,
@@ -146,6 +151,10 @@ pub struct Protocol<T> {
     has_saved_state: bool,
     /// Bytes of its own updates that are sent and not delivered yet.
     in_flight: usize,
+    /// Whether the daemon carries notes.
+    has_notes: bool,
+    /// The tag of this replica's notes in its last view.
+    tag: u64,
     on_loss: LossHandler,
     loss: Option<Loss>,
     /// The buffer in which outgoing messages are encoded.
@@ -200,14 +209,26 @@ impl<T> Protocol<T> {
             return Ok(());
         }
         if active.holds_log() {
-            active.send_ack(&self.ledger, offer)?;
+            active.send_ack(&mut self.ledger, offer, now)?;
             self.comparer.send(offer)?;
             self.send_entries(offer)?;
         } else {
             self.ask_for_base(offer, now)?;
         }
         let Some(active) = self.phase.active_mut() else { return Ok(()) };
+        active.send_due_news(self.queue.has_calls(), offer, now)?;
         active.send_donation(&mut self.ledger, offer)
+    }
+
+    /// The note that `flush` has produced, and its addressee. The caller may drop it.
+    pub fn take_note(&mut self) -> Option<(Member, Vec<u8>)> {
+        let (addressee, note) = self.phase.active_mut()?.take_note()?;
+        Some((addressee, note.encode()))
+    }
+
+    /// When `flush` is due even without an event.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.phase.active()?.deadline()
     }
 
     /// Multicasts the queued calls. Even their sender logs them only when the group delivers them.
@@ -216,9 +237,10 @@ impl<T> Protocol<T> {
             return Ok(());
         }
         let quota = IN_FLIGHT_MAX / self.change.cluster().members.len().max(1);
+        let Some(active) = self.phase.active_mut() else { return Ok(()) };
         while self.in_flight < quota {
             let Some(call) = self.queue.next_unsent() else { break };
-            let is_sent = offer(Frame::Entry { id: call.id, update: call.update.as_deref() })?;
+            let is_sent = active.send_entry(Proposal { id: call.id, update: call.update.as_deref() }, offer)?;
             if !is_sent {
                 break;
             }
@@ -250,16 +272,26 @@ impl<T> Protocol<T> {
         self.follow(transition, now)
     }
 
+    /// Handles a note, which has no place in the group's order.
+    pub fn on_note(&mut self, sender: Member, bytes: &[u8]) {
+        let Some(note) = Note::decode(bytes) else { return };
+        if let Some(active) = self.phase.active_mut() {
+            active.on_note(sender, note, &mut self.ledger);
+        }
+    }
+
     fn on_own_frame(&mut self, frame: &Frame<'_>) {
         match frame {
-            Frame::Entry { update: Some(update), .. } => self.in_flight = self.in_flight.saturating_sub(update.len()),
+            Frame::Entry(entry) | Frame::News { entry: Some(entry), .. } => {
+                self.in_flight = self.in_flight.saturating_sub(entry.update.map_or(0, <[u8]>::len));
+            }
             Frame::Report(_) => self.change.on_own_report(),
             _ => {}
         }
     }
 
     /// **Rule 2: log nothing that may follow a gap.** Whether the ring has ended, so that messages are ignored until
-    /// the next one. Only a replica with a directory is told of that end.
+    /// the next one. That applies only to a replica with a directory (see `on_transitional`).
     fn may_follow_gap(&self) -> bool {
         let is_transitional = self.change.cluster().is_transitional;
         let is_in_view = !matches!(self.phase, Phase::Changing);
@@ -382,6 +414,8 @@ impl<T> Protocol<T> {
             has_saved_state,
             comparer: Comparer::default(),
             in_flight: 0,
+            has_notes: false,
+            tag: seed,
             on_loss: options.on_loss,
             loss: None,
             frame: Vec::new(),
@@ -425,6 +459,23 @@ impl<T> Protocol<T> {
     pub fn on_change(&mut self, change: impl FnOnce(&mut Cluster)) -> Result<()> {
         self.end_view();
         self.change.on_change(change)
+    }
+
+    /// The ring has ended, so the next messages may follow a gap. A replica with a directory leaves its view (rule 2). One
+    /// in memory goes on with ordered acknowledgements, which prove that there is no gap (rule 13).
+    pub fn on_transitional(&mut self) -> Result<()> {
+        if self.ledger.has_directory() {
+            return self.on_change(|cluster| cluster.is_transitional = true);
+        }
+        if let Some(active) = self.phase.active_mut() {
+            active.close_notes();
+        }
+        Ok(())
+    }
+
+    /// The daemon carries notes, and reports each transitional configuration. The next view may use notes.
+    pub fn enable_notes(&mut self) {
+        self.has_notes = true;
     }
 
     /// Handles bytes that are no frame. All members ignore those of a later release or of a program that is no replica.
@@ -498,7 +549,9 @@ impl<T> Protocol<T> {
         self.reporter.on_view(&view, self.me);
         self.reporter.promise(&mut self.ledger);
 
-        let mut active = Active::new(self.me, *view, &self.ledger, now);
+        self.tag = self.tag.wrapping_add(1);
+        let tag = if self.has_notes { Some(self.tag) } else { None };
+        let mut active = Active::new(self.me, *view, tag, &self.ledger, now);
         if active.reception().is_some_and(|reception| reception.needs_snapshot()) {
             self.queue.fail_sent_updates();
         }

@@ -42,6 +42,11 @@ impl<T> Queue<T> {
         self.unsent.push_back(Call { id: self.next_id, update, deadline, caller, was_sent: false });
     }
 
+    /// Whether any call waits for its result.
+    pub fn has_calls(&self) -> bool {
+        !self.sent.is_empty() || !self.unsent.is_empty()
+    }
+
     pub fn next_unsent(&self) -> Option<&Call<T>> {
         self.unsent.front()
     }

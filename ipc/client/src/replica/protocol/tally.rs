@@ -17,7 +17,7 @@ type ByNode = BTreeMap<u32, Option<u64>>;
 pub struct Tally {
     /// The last set is the configured one. Once the view's first entry is committed, no other remains.
     sets: NodeSets,
-    /// The last acknowledgement of each member of the group, including those that have not reported.
+    /// The highest acknowledgement of each member of the group, including those that have not reported.
     acks: BTreeMap<Member, Option<u64>>,
     /// The members that count for their nodes.
     counted: Vec<Member>,
@@ -44,7 +44,11 @@ impl Tally {
         }
     }
 
+    /// Counts an acknowledgement. A note may have overtaken it, so it never lowers its member's index.
     pub fn on_ack(&mut self, member: Member, index: u64) {
+        if self.ack_of(member) >= Some(index) {
+            return;
+        }
         self.acks.insert(member, Some(index));
         self.acknowledged = self.acknowledged.max(Some(index));
         self.commit();

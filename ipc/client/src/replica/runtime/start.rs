@@ -5,12 +5,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::SystemTime;
 
-use evensong_proto::request::JOIN_EXPENDABLE;
-
 use super::disk_threads::DiskThreads;
 use super::shared::Shared;
 use super::surroundings::Surroundings;
-use super::worker::Worker;
+use super::worker::{Worker, JOIN_FLAGS};
 use crate::replica::disk::{self, Opened, Owner};
 use crate::replica::protocol::Protocol;
 use crate::replica::public::{ReplicaOptions, StateMachine};
@@ -49,7 +47,7 @@ impl Start {
         if self.directory.is_some() {
             return Ok(());
         }
-        self.group.request_join(JOIN_EXPENDABLE)
+        self.group.request_join(JOIN_FLAGS)
     }
 
     /// Starts the replica's threads.

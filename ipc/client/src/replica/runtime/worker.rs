@@ -9,8 +9,8 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use evensong_connection::cpg;
-use evensong_proto::request::{JOIN_EXPENDABLE, JOIN_TRANSITIONAL};
+use evensong_connection::cpg::{self, NoteOrEvent};
+use evensong_proto::request::{JOIN_EXPENDABLE, JOIN_NOTES, JOIN_TRANSITIONAL};
 use nix::errno::Errno;
 use nix::poll::{poll, PollFd, PollFlags};
 
@@ -24,8 +24,10 @@ use crate::replica::disk::Contents;
 use crate::replica::model::current::{Outcome, PANICKED};
 use crate::replica::protocol::{Call, Protocol, Urgency};
 use crate::replica::public::{Figures, Spawn, StateMachine};
-use crate::{event, Error, Event, Group, Result};
+use crate::{event, Error, Event, Group, Member, Result};
 
+/// What a replica asks of its daemon when it joins the group.
+pub const JOIN_FLAGS: u32 = JOIN_EXPENDABLE | JOIN_TRANSITIONAL | JOIN_NOTES;
 /// The maximum number of events, and of message bytes, that the thread receives before it acknowledges and applies
 /// their entries.
 const EVENTS_MAX: usize = 1024;
@@ -94,6 +96,9 @@ impl<S: StateMachine> Worker<S> {
     fn flush(&mut self, now: Instant) -> Result<()> {
         let has_sent_all = self.protocol.flush(now, |frame| self.group.sender.offer(frame))?;
         self.has_backpressure = !has_sent_all;
+        if let Some((addressee, note)) = self.protocol.take_note() {
+            self.group.send_note(addressee, &note)?;
+        }
         let Some(disk) = &self.disk else { return Ok(()) };
         if let Some(batch) = self.protocol.take_batch(Urgency::Normal, now) {
             // The log's thread passes it to `LogWriter::append`, and `receive` gets the result.
@@ -117,10 +122,19 @@ impl<S: StateMachine> Worker<S> {
             if !self.protocol.can_receive() {
                 return Ok(true);
             }
-            let Some(event) = self.group.try_recv_raw()? else { return Ok(true) };
+            let event = match self.group.try_recv_raw()? {
+                None => return Ok(true),
+                Some(NoteOrEvent::Event(event)) => event,
+                // The first note is the daemon's confirmation that it carries notes.
+                Some(NoteOrEvent::Note(note)) => {
+                    self.protocol.enable_notes();
+                    self.protocol.on_note(Member { node: note.node.0, pid: note.pid }, note.data);
+                    continue;
+                }
+            };
             if matches!(&event, cpg::Event::RingChange(change) if change.transitional) {
                 self.has_seen_transitional = true;
-                self.protocol.on_change(|cluster| cluster.is_transitional = true)?;
+                self.protocol.on_transitional()?;
                 continue;
             }
             match event::convert(event) {
@@ -240,7 +254,7 @@ impl<S: StateMachine> Worker<S> {
         let recovered = files.replay(&mut self.shared.current.lock())?;
         self.protocol.recover(recovered, Instant::now());
         self.shared.check_open()?;
-        self.group.request_join(JOIN_EXPENDABLE | JOIN_TRANSITIONAL)
+        self.group.request_join(JOIN_FLAGS)
     }
 
     /// Records what the replica has applied, so that its next start applies that at once.
@@ -306,7 +320,7 @@ impl<S: StateMachine> Worker<S> {
         figures
     }
 
-    /// Waits for an event, a result of the disk, the `wakeup`, or a tick. Returns whether `wakeup` is readable.
+    /// Waits for an event, a result of the disk, the `wakeup`, or a timeout. Returns whether `wakeup` is readable.
     fn sleep(&mut self, wakeup: Option<BorrowedFd<'_>>) -> Result<bool> {
         let quorum = self.surroundings.quorum_fd();
         let group = if self.protocol.can_receive() { Some(self.group.as_fd()) } else { None };
@@ -316,8 +330,7 @@ impl<S: StateMachine> Worker<S> {
             // This entry keeps the others in their places.
             None => PollFd::new(quorum, PollFlags::empty()),
         });
-        let timeout_ms = if self.has_backpressure { BACKPRESSURE_MS } else { TICK_MS };
-        match poll(&mut fds, timeout_ms) {
+        match poll(&mut fds, self.longest_sleep_ms()) {
             // A signal only shortens the wait. Any other error would repeat at once, and the thread would spin.
             Ok(_) | Err(Errno::EINTR) => {}
             Err(error) => return Err(Error::Refused(format!("cannot poll: {error}"))),
@@ -333,6 +346,15 @@ impl<S: StateMachine> Worker<S> {
             self.protocol.set_quorate(self.surroundings.is_quorate()?);
         }
         Ok(is_woken)
+    }
+
+    fn longest_sleep_ms(&self) -> u8 {
+        if self.has_backpressure {
+            return BACKPRESSURE_MS;
+        }
+        let Some(deadline) = self.protocol.deadline() else { return TICK_MS };
+        let left = deadline.saturating_duration_since(Instant::now());
+        left.as_micros().div_ceil(1000).min(TICK_MS.into()) as u8
     }
 
     /// Has the state write the snapshot that the protocol has begun.

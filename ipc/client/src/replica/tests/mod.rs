@@ -4,6 +4,7 @@ mod backups;
 mod carelessness;
 mod changes;
 mod checks;
+mod datagrams;
 mod directories;
 mod disk;
 mod donors;
@@ -15,6 +16,7 @@ mod leases;
 mod lineages;
 mod losses;
 mod mistakes;
+mod notes;
 mod older;
 mod operations;
 mod operator;
@@ -89,6 +91,7 @@ fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest(
     let mut unknown = 0;
     let mut refused = 0;
     let mut beside_stopped = 0;
+    let mut notes = 0;
     for seed in seed_range() {
         let mut world = play(seed, false);
         let stopped =
@@ -102,11 +105,12 @@ fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest(
         updates += finish(&mut world).len();
         assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
         unknown += world.unknown;
+        notes += world.datagrams.sent.len();
         refused += world.refused.len();
     }
     // Each case must have occurred more than once per seed on average. For `beside_stopped`, which counts the seeds in
     // which updates succeeded while a process was stopped, more than one seed in five is enough.
-    let counts = [updates, unknown, refused, 5 * beside_stopped];
+    let counts = [updates, unknown, refused, notes, 5 * beside_stopped];
     assert!(counts.iter().all(|count| *count > seeds() as usize), "{counts:?}");
 }
 
@@ -192,7 +196,9 @@ fn malformed_messages_are_ignored() {
 
 #[test]
 fn entries_after_a_gap_do_not_outrank_a_committed_update() {
-    let mut world = World::new(1, 3);
+    let mut world = World::vacant(1, 3, hosts::Directories::None);
+    world.datagrams.older_daemons.insert(0);
+    world.start_for_the_first_time();
     let [first, second, third] = [0, 1, 2].map(|node| world.on(node));
     let submit = |world: &mut World, member, value: u32| {
         world.submit(member, value.to_le_bytes().to_vec(), value, None);

@@ -1,7 +1,7 @@
 //! A simulated group with partitions, gaps, crashes, stopped processes, backpressure, failing snapshots and panics.
 //!
 //! The simulation runs the real `Protocol` for each process. `checks` has what must hold after every step,
-//! `operator` changes the cluster's nodes, and `hosts` gives them directories.
+//! `operator` changes the cluster's nodes, `hosts` gives them directories, and `datagrams` carries the notes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::mpsc;
@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use evensong_lab::dice::Dice;
 
 use super::checks::Success;
+use super::datagrams::{Datagram, Datagrams};
 use super::history::{Callback, History, PANICS_IN, TRANSFERS_FAIL};
 use super::hosts::{Directories, DiskWork, Hosts};
 use super::older::Release;
@@ -23,11 +24,12 @@ use crate::{Error, Found, Loss, Member, OnLoss, ReplicaOptions, Result, Stamp, V
 #[derive(Clone)]
 pub enum Delivery {
     Message(Member, Vec<u8>),
+    Note(Member, Vec<u8>),
     Left(Member),
     Members(Vec<Member>),
     /// The sequence number of a ring, and how many nodes it has.
     Ring(u64, usize),
-    /// The ring has ended. Only a replica with a directory is told.
+    /// The ring has ended.
     Transitional,
     Reload(Nodelist),
 }
@@ -88,8 +90,11 @@ impl Process {
                     cluster.is_transitional = false;
                 })
             }
-            Delivery::Transitional if self.disk.is_none() => Ok(()),
-            Delivery::Transitional => self.protocol.on_change(|cluster| cluster.is_transitional = true),
+            Delivery::Transitional => self.protocol.on_transitional(),
+            Delivery::Note(sender, bytes) => {
+                self.protocol.on_note(sender, &bytes);
+                Ok(())
+            }
             Delivery::Reload(listed) => {
                 self.listed = listed;
                 let (nodes, listed) = self.configuration(hides_ids);
@@ -115,6 +120,7 @@ pub struct World {
     pub refusals: Vec<(u32, String)>,
     pub nodelists: Nodelists,
     pub hosts: Hosts,
+    pub datagrams: Datagrams,
     /// The initial states that count, for the next process on each node.
     pub initial_states: BTreeMap<u32, History>,
     /// The release of the next process on each node, unless that is the current one.
@@ -189,6 +195,7 @@ impl World {
             refusals: Vec::new(),
             nodelists: Nodelists::new(nodes),
             hosts: Hosts::new(directories),
+            datagrams: Datagrams::new(seed),
             initial_states: BTreeMap::new(),
             releases: BTreeMap::new(),
             programs: BTreeMap::new(),
@@ -323,6 +330,9 @@ impl World {
         let held = current.state.bytes.clone();
         let release = self.release_for(node);
         self.started.insert(member, release);
+        if release == Release::Current && !self.datagrams.older_daemons.contains(&node) {
+            protocol.enable_notes();
+        }
         let process = Process {
             protocol,
             current,
@@ -434,7 +444,7 @@ impl World {
             let mut has_gap = false;
             for (sender, delivery) in Vec::from_iter(last.iter().filter(|(sender, _)| self.part(*sender) == old)) {
                 has_gap |= !stays(sender) && self.dice.below(2) == 0;
-                if self.hosts.directories != Directories::None && (has_gap || self.dice.below(8) == 0) {
+                if has_gap || self.dice.below(8) == 0 {
                     self.deliver_transitional(&together);
                 }
                 if stays(sender) || !has_gap {
@@ -490,9 +500,7 @@ impl World {
     }
 
     pub fn form_rings(&mut self, parts: Vec<u64>) {
-        if self.hosts.directories != Directories::None {
-            self.deliver_transitional(&Vec::from_iter(self.processes.keys().copied()));
-        }
+        self.deliver_transitional(&Vec::from_iter(self.processes.keys().copied()));
         self.parts = parts;
         for part in BTreeSet::from_iter(self.parts.clone()) {
             let nodes = Vec::from_iter((0..self.nodes()).filter(|node| self.parts[*node] == part));
@@ -528,7 +536,7 @@ impl World {
         self.process(member).protocol.submit(Some(update), deadline, call, now);
     }
 
-    fn call(&mut self, member: Member) {
+    pub fn call(&mut self, member: Member) {
         self.counter += 1;
         let deadline = if self.dice.below(4) == 0 { Some(self.now + Duration::from_secs(5)) } else { None };
         if self.dice.below(5) > 0 {
@@ -626,8 +634,13 @@ impl World {
             Ok(true)
         };
         protocol.flush(now, send).expect("sending does not fail");
+        let note = protocol.take_note();
         protocol.expire(now);
         ended.extend(protocol.take_failed().into_iter().map(|(call, error)| (call.caller, Outcome::Failed(error))));
+        if let Some((to, bytes)) = note {
+            trace::record("note", &[member.pid.into(), to.pid.into()], &bytes);
+            self.datagrams.send(Datagram { from: member, to, bytes });
+        }
         // `Worker` tells its callers that the replica is ready only after it has applied the committed entries.
         if !is_saving {
             self.check_state(member);
@@ -651,6 +664,7 @@ impl World {
                     self.order(member);
                 }
                 is_busy |= sent.is_some() && self.finish_disk_work(member);
+                is_busy |= self.carry_notes();
             }
         }
     }
@@ -662,6 +676,7 @@ impl World {
         }
         TRANSFERS_FAIL.set(false);
         self.hosts.end_faults();
+        self.datagrams.end_faults();
     }
 
     /// Ends the faults. Then repeats `pump` and advances the time, until the timeouts for a failed
@@ -680,6 +695,9 @@ impl World {
         let member = self.any();
         let node = self.dice.below(self.parts.len()) as u32;
         self.now += Duration::from_millis(20);
+        if self.step_notes() {
+            return;
+        }
         if self.hosts.directories != Directories::None && self.step_host(member) {
             return;
         }
