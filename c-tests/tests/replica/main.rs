@@ -15,6 +15,7 @@ mod housekeeping;
 mod large;
 mod lineages;
 mod mistakes;
+mod notes;
 mod operation;
 mod release;
 mod restarts;

@@ -4,6 +4,7 @@
 //! transport encrypts and authenticates like any other. It is neither ordered nor retransmitted, and it goes only to a
 //! node that has announced the capability. `service::cpg` decides which clients take part, and limits their rate.
 
+use bytes::Bytes;
 use evensong_proto::ids::ClientId;
 use evensong_proto::Note;
 
@@ -26,7 +27,8 @@ pub fn send(client: ClientId, note: &Note, cpg: &mut Cpg, shared: &mut Shared) {
         deliver(&frame, cpg, shared);
     } else if shared.ring.is_operational() && shared.negotiation.supports(note.node, capability::NOTES) {
         shared.notes.sent += 1;
-        shared.outputs.push_back(Output::Send { to: note.node, frames: Box::new(frame.encode().into()) });
+        let frames = Box::new(Bytes::from(frame.encode()).into());
+        shared.outputs.push_back(Output::Send { to: note.node, frames });
     } else {
         shared.notes.dropped += 1;
     }
