@@ -60,8 +60,8 @@ fn notes_are_encrypted_as_the_ring_is() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config().knet().crypto("aes256", "sha256"));
     lab.form(&[Engine::Evensong; 3]);
-    // This rule would also find the tag behind the 12 bytes of knet's header, if a note were sent in the clear.
-    lab.rules(1, &(DROP_NOTES.to_owned() + &DROP_NOTES.replace("264", "360")));
+    // This rule would also find the tag behind the 14 bytes of knet's header, if a note were sent in the clear.
+    lab.rules(1, &(DROP_NOTES.to_owned() + &DROP_NOTES.replace("264", "376")));
     let mut stores = Store::group(ALL.map(|node| in_memory(&lab, node)));
     let mut rows = Vec::new();
     write_until(&lab, &mut stores[0], &mut rows, "notes arrive", || delivered(&lab) >= 50);

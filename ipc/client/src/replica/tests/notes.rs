@@ -60,6 +60,8 @@ fn deliver(world: &mut World, notes: &[Datagram]) {
         world.deliver_note(note.clone());
     }
     world.pump();
+    // The first applied update starts a comparison of the digests, whose messages no script is about.
+    world.pump();
 }
 
 fn pass(world: &mut World, time: Duration) {
@@ -330,6 +332,9 @@ fn a_note_waits_for_the_sync() {
 #[test]
 fn a_repeated_note_and_a_late_acknowledgement_lower_nothing() {
     let mut world = group(5, Directories::None);
+    for node in 2..5 {
+        process(&mut world, node).is_stopped = true;
+    }
     let first = write(&mut world);
     // Node 1 repairs its first note, and its second note overtakes that repair.
     world.now += 2 * MS;
@@ -339,11 +344,12 @@ fn a_repeated_note_and_a_late_acknowledgement_lower_nothing() {
     let from_1 = Vec::from_iter(second.into_iter().chain(first).filter(|note| note.from.node == 1));
     deliver(&mut world, &from_1[..1]);
     let before = known_to(&world, 0);
+    assert_eq!((repair.len(), from_1.len()), (1, 2));
     process(&mut world, 1).sent = repair;
     for _ in 0..3 {
         deliver(&mut world, &from_1);
     }
-    assert_eq!((known_to(&world, 0), applied(&world)[0]), (before, 1));
+    assert_eq!((known_to(&world, 0), applied(&world)[0]), (before, 0));
 }
 
 /// Rule 7. Node 2 knows of node 1's acknowledgement only through the news.
