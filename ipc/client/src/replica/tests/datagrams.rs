@@ -63,6 +63,13 @@ impl World {
         }
     }
 
+    /// Like `pump`, and then lets the writer's pause pass, so that the other members commit too.
+    pub fn pump_with_news(&mut self) {
+        self.pump();
+        self.now += Duration::from_millis(1);
+        self.pump();
+    }
+
     /// Passes on the notes in flight, as `Datagrams::carriage` says. Returns whether any may have arrived.
     pub fn carry_notes(&mut self) -> bool {
         let count = self.datagrams.in_flight.len();

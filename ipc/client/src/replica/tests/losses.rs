@@ -167,7 +167,7 @@ fn a_state_that_has_panicked_halfway_is_not_saved_with_the_previous_version() {
     let victim = world.on(0);
     world.process(victim).panics_in = Some(Callback::Execute);
     world.submit(world.on(1), vec![9, 0, 0, 0], 9, None);
-    world.pump();
+    world.pump_with_news();
     assert_eq!(world.panics, [Callback::Execute].into());
     for node in 0..3 {
         world.end(node);

@@ -88,7 +88,7 @@ fn a_replica_that_differs_from_a_majority_stops_keeps_its_files_and_gets_the_sta
     for value in 100..104_u32 {
         world.submit(world.on(0), value.to_le_bytes().to_vec(), value, None);
     }
-    world.pump();
+    world.pump_with_news();
     assert!(matches!(world.stops[..], [(1, Error::Diverged(_))]));
     assert_eq!(figures(&world, 0).comparison.expect("a result").differing, [wrong]);
     world.start(1);
