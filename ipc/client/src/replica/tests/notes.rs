@@ -241,24 +241,30 @@ fn no_note_is_sent_while_a_participant_has_not_acknowledged_the_view() {
     assert_eq!(applied(&world), [1, 1, 0]);
 }
 
-/// Rule 13.
+/// Rule 13. The notes also overtake each other.
 #[test]
 fn a_note_that_overtakes_its_entry_counts_when_that_entry_arrives() {
     for directories in BOTH {
         let mut world = group(3, directories);
         let writer = world.on(0);
-        submit(&mut world, 0);
-        work(&mut world, 0);
-        let entry = world.process(writer).sent[0].clone();
-        order(&mut world, 0, &[1, 2]);
-        world.pump();
-        let notes = std::mem::take(&mut world.datagrams.in_flight);
+        let mut entries = Vec::new();
+        for _ in 0..2 {
+            submit(&mut world, 0);
+            work(&mut world, 0);
+            entries.push(world.process(writer).sent[0].clone());
+            order(&mut world, 0, &[1, 2]);
+            world.pump();
+        }
+        let mut notes = std::mem::take(&mut world.datagrams.in_flight);
+        notes.reverse();
         let before = known_to(&world, 0);
         deliver(&mut world, &notes);
-        assert_eq!((notes.len(), known_to(&world, 0)), (2, before));
-        world.deliver(&[writer], &Delivery::Message(writer, entry));
-        world.pump();
-        assert_eq!(applied(&world), [1, 0, 0]);
+        assert_eq!((notes.len(), known_to(&world, 0)), (4, before));
+        for (count, entry) in (1..).zip(entries) {
+            world.deliver(&[writer], &Delivery::Message(writer, entry));
+            world.pump();
+            assert_eq!(applied(&world), [count, 0, 0]);
+        }
     }
 }
 
@@ -352,19 +358,24 @@ fn a_repeated_note_and_a_late_acknowledgement_lower_nothing() {
     assert_eq!((known_to(&world, 0), applied(&world)[0]), (before, 0));
 }
 
-/// Rule 7. Node 2 knows of node 1's acknowledgement only through the news.
+/// Rule 7. The writer knows of node 1's acknowledgement before its news, and node 2 only through the news.
 #[test]
-fn the_news_raises_the_registers() {
-    let mut world = group(3, Directories::All);
-    let notes = write(&mut world);
-    deliver(&mut world, &notes);
-    pass(&mut world, MS);
-    let end = world.processes[&world.on(2)].protocol.figures().logged;
-    world.form_rings(vec![1; 3]);
-    for node in [0, 2] {
+fn notes_and_the_news_raise_the_registers() {
+    for (node, pause) in [(0, Duration::ZERO), (2, MS)] {
+        let mut world = group(3, Directories::All);
+        let notes = write(&mut world);
+        for note in notes {
+            world.deliver_note(note);
+        }
+        work(&mut world, 0);
+        if !pause.is_zero() {
+            pass(&mut world, pause);
+        }
+        let end = process(&mut world, node).protocol.figures().logged;
+        world.form_rings(vec![1; 3]);
         work(&mut world, node);
-        let sent = &world.processes[&world.on(node)].sent;
-        let Some(Frame::Report(report)) = Frame::decode(&sent[0]) else { panic!("no report") };
+        let sent = process(&mut world, node).sent.back().expect("a report");
+        let Some(Frame::Report(report)) = Frame::decode(sent) else { panic!("no report") };
         assert_eq!(report.register().expect("a register").reached(1).index, end);
     }
 }
