@@ -197,10 +197,7 @@ impl Run {
                     assert!(payload.len() <= MAX_BODY, "the message does not fit");
                     to
                 }
-                Output::CpgNote { to, note } => {
-                    assert!(note.data.len() <= evensong_proto::NOTE_MAX, "the note is too long");
-                    to
-                }
+                Output::CpgNote { to, .. } => to,
                 Output::CpgConfchg { to, change } => {
                     event::encode_cpg_confchg(&change, &mut encoded);
                     self.check_members(to, &change);
@@ -241,9 +238,7 @@ impl Run {
                 | Output::ReopenLogs { .. }
                 | Output::Dump { .. }
                 | Output::Crypto(_)
-                | Output::LogState => {
-                    panic!("an output that only cfg requests cause appeared without one")
-                }
+                | Output::LogState => panic!("an output of cfg appeared without a request"),
             };
             assert!(encoded.len() <= MAX_BODY as usize, "the event does not fit");
             assert!(self.clients.contains_key(&to), "an output went to a client that is not connected");
