@@ -522,7 +522,8 @@ impl<S: Environment> EventLoop<S> {
         let next_timer = self.next_timer(now);
 
         let had_requests = std::mem::take(&mut self.had_requests);
-        let expects_call = self.calls.begin_sleep(self.ipc.clients.stats().responses);
+        // Like a call, a note needs no token, so the next one must be able to wake the loop.
+        let expects_call = self.calls.begin_sleep(self.ipc.clients.stats().responses + self.ipc.notes());
         if had_requests && !expects_call && self.node.awaits_token() {
             self.poll_descriptors(shortest([next_timer, Some(NAP)]))?;
             return Ok(());

@@ -18,7 +18,7 @@ impl Calls {
         std::mem::replace(&mut self.before_wait, answered) != answered
     }
 
-    /// The loop is about to sleep. Returns whether it has answered a call since it last slept.
+    /// The loop is about to sleep. Returns whether it has answered a call or taken a note since it last slept.
     pub fn begin_sleep(&mut self, answered: u64) -> bool {
         std::mem::replace(&mut self.before_sleep, answered) != answered
     }

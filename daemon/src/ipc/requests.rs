@@ -201,6 +201,9 @@ impl<R: Router> Batch<'_, R> {
     #[inline(always)]
     fn execute_request(&mut self, request: Request, buffer: &dyn Buffer, at: u32) -> Result<Outcome, Fault> {
         self.refresh_statistics(&request);
+        if matches!(request, Request::CpgNote(_)) {
+            self.server.notes += 1;
+        }
         // The server decides before the node, because the node executes a request as soon as it accepts it.
         match self.precheck(&request) {
             Decision::Accept => self.submit_request(request, buffer, at),

@@ -94,6 +94,8 @@ pub struct Server {
     is_stopping: bool,
     /// See [`Server::drain_progress`].
     pub(super) drain_progress: u64,
+    /// See [`Server::notes`].
+    pub(super) notes: u64,
     /// Start of the current loop iteration.
     now: Now,
 }
@@ -114,6 +116,7 @@ impl Server {
             monitor: Monitor::default(),
             is_stopping: false,
             drain_progress: 0,
+            notes: 0,
             now: Now { system: Instant::now(), core: evensong_core::time::Instant(0) },
         }
     }
@@ -172,6 +175,11 @@ impl Server {
     /// How often the queue of such a client has advanced since [`Server::stop_accepting`].
     pub fn drain_progress(&self) -> u64 {
         self.drain_progress
+    }
+
+    /// How many notes the clients have submitted.
+    pub fn notes(&self) -> u64 {
+        self.notes
     }
 
     /// The process id of each client that has such messages, and their number.
