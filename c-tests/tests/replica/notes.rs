@@ -2,7 +2,7 @@
 
 use c_tests::lab::{Engine, Lab};
 
-use crate::store::{expect_no_loss, in_memory, Directories, Store};
+use crate::store::{in_memory, Directories, Store, STARTS_EMPTY};
 use crate::{cluster, config, ALL};
 
 /// Matches the tag `evn1` of an unencrypted note, which follows the UDP header and 25 bytes of the frame.
@@ -34,6 +34,13 @@ fn await_followers(stores: &mut [Store; 3]) {
     }
 }
 
+/// Each replica has exactly these rows, and has been told only of the first start.
+fn expect_rows(stores: &mut [Store; 3], rows: &[u64]) {
+    for store in stores {
+        assert_eq!((store.rows(), store.number("losses")), (rows.to_vec(), STARTS_EMPTY));
+    }
+}
+
 #[test]
 fn updates_commit_by_notes_and_go_on_while_all_notes_are_lost() {
     let Some(lab) = cluster() else { return };
@@ -52,7 +59,7 @@ fn updates_commit_by_notes_and_go_on_while_all_notes_are_lost() {
 
     lab.loss(1, 0);
     write_until(&lab, &mut stores[0], &mut rows, "notes arrive again", || delivered(&lab) >= delivered_before + 50);
-    expect_no_loss(&mut stores, &rows);
+    expect_rows(&mut stores, &rows);
 }
 
 #[test]
@@ -66,5 +73,5 @@ fn notes_are_encrypted_as_the_ring_is() {
     let mut rows = Vec::new();
     write_until(&lab, &mut stores[0], &mut rows, "notes arrive", || delivered(&lab) >= 50);
     await_followers(&mut stores);
-    expect_no_loss(&mut stores, &rows);
+    expect_rows(&mut stores, &rows);
 }
