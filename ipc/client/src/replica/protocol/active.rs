@@ -332,6 +332,14 @@ impl Active {
         Ok(())
     }
 
+    /// Multicasts any news at once, because the replica stops.
+    pub fn send_last_news(&mut self, offer: &mut Offer<'_>) -> Result<()> {
+        if self.news != News::Told {
+            self.send_news(None, offer)?;
+        }
+        Ok(())
+    }
+
     fn send_news(&mut self, entry: Option<Proposal<'_>>, offer: &mut Offer<'_>) -> Result<bool> {
         let acks = self.view.participants().keys().map(|member| self.tally.ack_of(*member));
         let held = acks.map(|ack| ack.expect("notes begin when all have acknowledged")).collect();

@@ -226,6 +226,18 @@ impl<T> Protocol<T> {
         Some((addressee, note.encode()))
     }
 
+    /// Tells the group what only this replica knows to be committed, because it stops. Without it, the others may be no
+    /// majority, and could then not apply an update that has succeeded.
+    pub fn send_last_news(&mut self, mut send: impl FnMut(&[u8]) -> Result<bool>) -> Result<()> {
+        let Some(active) = self.phase.active_mut() else { return Ok(()) };
+        let audience = active.view().audience();
+        active.send_last_news(&mut |frame| {
+            let mut bytes = Vec::new();
+            frame.encode(audience, &mut bytes);
+            send(&bytes)
+        })
+    }
+
     /// When `flush` is due even without an event.
     pub fn deadline(&self) -> Option<Instant> {
         self.phase.active()?.deadline()

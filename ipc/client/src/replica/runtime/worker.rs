@@ -243,6 +243,8 @@ impl<S: StateMachine> Worker<S> {
         }
         loop {
             if let Err(error) = self.step() {
+                // The daemon may be gone, and the next view has the same news.
+                let _ = self.protocol.send_last_news(|frame| self.group.sender.offer(frame));
                 self.write_last_batch();
                 return error;
             }

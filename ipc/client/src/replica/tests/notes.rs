@@ -111,6 +111,25 @@ fn the_news_leaves_alone_after_a_pause_and_the_group_is_then_quiet() {
 }
 
 #[test]
+fn the_last_replica_of_a_pair_applies_the_update_of_a_writer_that_closes() {
+    for directories in BOTH {
+        let mut world = group(2, directories);
+        let notes = write(&mut world);
+        deliver(&mut world, &notes);
+        assert_eq!(applied(&world), [1, 0]);
+        let Process { protocol, sent, .. } = process(&mut world, 0);
+        let send = |bytes: &[u8]| {
+            sent.push_back(bytes.to_vec());
+            Ok(true)
+        };
+        protocol.send_last_news(send).expect("sending does not fail");
+        world.pump();
+        world.end(0);
+        assert_eq!(applied(&world), [1]);
+    }
+}
+
+#[test]
 fn the_news_does_not_make_the_largest_update_too_long() {
     let mut world = group(3, Directories::None);
     let notes = write(&mut world);
