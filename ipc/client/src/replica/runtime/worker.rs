@@ -125,9 +125,12 @@ impl<S: StateMachine> Worker<S> {
             let event = match self.group.try_recv_raw()? {
                 None => return Ok(true),
                 Some(NoteOrEvent::Event(event)) => event,
-                // The first note is the daemon's confirmation that it carries notes.
+                // The first note is the daemon's confirmation that it carries notes. They are safe only if it also reports
+                // the end of each ring (rule 13).
                 Some(NoteOrEvent::Note(note)) => {
-                    self.protocol.enable_notes();
+                    if self.has_seen_transitional {
+                        self.protocol.enable_notes();
+                    }
                     self.protocol.on_note(Member { node: note.node.0, pid: note.pid }, note.data);
                     continue;
                 }
