@@ -3,14 +3,13 @@
 //! Every acknowledgement must reach the group's order in the end: a note does so in the writer's news, or else this
 //! replica repeats it in order. The choices here affect only speed. `Ledger::acknowledgeable` and `Notes` keep them safe.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::repair::Repair;
 use crate::Member;
 
-/// For how long a replica acknowledges in order after it has given up notes.
-const SUSPENSION: Duration = Duration::from_secs(1);
-/// For how many repair timeouts it does so after the entries of two members have overlapped.
+/// For how many repair timeouts a replica acknowledges in order after the entries of two members have overlapped. That
+/// spans some updates of each writer, so writers that keep overlapping do not change the route with each update.
 const OVERLAP_TIMEOUTS: u32 = 4;
 
 /// How an acknowledgement travels.
@@ -51,6 +50,8 @@ pub struct Acknowledger {
     writer: Option<(Member, u64)>,
     /// No notes are sent before this time.
     ordered_until: Option<Instant>,
+    /// Nor are any before this many further ordered acknowledgements.
+    ordered_count: u32,
     repair: Repair,
 }
 
@@ -59,7 +60,7 @@ impl Acknowledger {
     pub fn on_entry(&mut self, author: Member, index: u64, now: Instant) {
         let Some((previous, last)) = self.writer.replace((author, index)) else { return };
         if previous != author && self.shown < Some(last) {
-            self.suspend_notes(now + self.repair.timeout() * OVERLAP_TIMEOUTS);
+            self.ordered_until = self.ordered_until.max(Some(now + self.repair.timeout() * OVERLAP_TIMEOUTS));
         }
     }
 
@@ -69,7 +70,7 @@ impl Acknowledger {
         if self.shown >= Some(index) || self.in_flight.is_some_and(|sent| sent.index >= index) {
             return None;
         }
-        let is_suspended = self.ordered_until.is_some_and(|until| now < until);
+        let is_suspended = self.ordered_count > 0 || self.ordered_until.is_some_and(|until| now < until);
         if may_note && !is_suspended {
             match (self.noted, self.writer) {
                 (Noted::Awaited { latest, .. }, _) if latest.index >= index => return None,
@@ -88,14 +89,7 @@ impl Acknowledger {
             return;
         }
         self.noted = Noted::Overdue;
-        let gives_up = self.repair.on_miss();
-        if gives_up {
-            self.suspend_notes(now + SUSPENSION);
-        }
-    }
-
-    fn suspend_notes(&mut self, until: Instant) {
-        self.ordered_until = self.ordered_until.max(Some(until));
+        self.ordered_count = self.repair.on_miss();
     }
 
     pub fn on_sent(&mut self, route: Route, index: u64, now: Instant) {
@@ -103,6 +97,7 @@ impl Acknowledger {
         match (route, &mut self.noted) {
             (Route::Ordered, _) => {
                 self.in_flight = Some(sent);
+                self.ordered_count = self.ordered_count.saturating_sub(1);
                 self.noted = Noted::Nothing;
             }
             (Route::Note(_), Noted::Awaited { latest, .. }) => *latest = sent,

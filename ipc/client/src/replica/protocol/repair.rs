@@ -12,8 +12,13 @@ const SLACK: Duration = news::PAUSE.saturating_mul(2);
 /// A stalled ring must not teach a time that a lease or an operator would notice. A path that needs more than this gets
 /// its acknowledgements in order.
 const TIMEOUT_MAX: Duration = Duration::from_millis(250);
-/// After this many misses in a row, notes are taken not to work.
+/// After this many misses in a row, notes are taken not to work. The last of them has had eight times the usual timeout,
+/// which no jitter explains.
 const MISSES_MAX: u32 = 4;
+/// For how many acknowledgements notes are then given up. The number doubles while they keep failing, so at any rate of
+/// updates and on any path, one update in a thousand is delayed in the end.
+const PAUSE_MIN: u32 = 16;
+const PAUSE_MAX: u32 = 1024 * MISSES_MAX;
 
 #[derive(Debug, Default)]
 pub struct Repair {
@@ -21,6 +26,8 @@ pub struct Repair {
     peak: Duration,
     /// How many notes in a row have not shown up in time.
     misses: u32,
+    /// The last result of `on_miss` that was not 0, unless a note has arrived since.
+    pause: u32,
 }
 
 impl Repair {
@@ -42,12 +49,17 @@ impl Repair {
     pub fn on_hit(&mut self, delay: Duration) {
         self.on_delay(delay);
         self.misses = 0;
+        self.pause = 0;
     }
 
-    /// A note has not shown up in time. Returns whether notes should be given up for a while.
-    pub fn on_miss(&mut self) -> bool {
+    /// A note has not shown up in time. Returns for how many further acknowledgements notes are given up.
+    pub fn on_miss(&mut self) -> u32 {
         self.misses = (self.misses + 1) % MISSES_MAX;
-        self.misses == 0
+        if self.misses > 0 {
+            return 0;
+        }
+        self.pause = (2 * self.pause).clamp(PAUSE_MIN, PAUSE_MAX);
+        self.pause
     }
 }
 
@@ -73,6 +85,15 @@ mod tests {
     fn misses_double_the_timeout_until_notes_are_given_up() {
         let mut repair = Repair::default();
         let steps = [(); 4].map(|()| (repair.on_miss(), repair.timeout().as_millis()));
-        assert_eq!(steps, [(false, 4), (false, 8), (false, 16), (true, 2)]);
+        assert_eq!(steps, [(0, 4), (0, 8), (0, 16), (16, 2)]);
+    }
+
+    #[test]
+    fn notes_are_given_up_for_longer_each_time_until_one_arrives() {
+        let mut repair = Repair::default();
+        let give_up = |repair: &mut Repair| (0..4).map(|_| repair.on_miss()).sum::<u32>();
+        assert_eq!([(); 10].map(|()| give_up(&mut repair)), [16, 32, 64, 128, 256, 512, 1024, 2048, 4096, 4096]);
+        repair.on_hit(Duration::ZERO);
+        assert_eq!(give_up(&mut repair), 16);
     }
 }

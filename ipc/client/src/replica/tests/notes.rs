@@ -188,12 +188,14 @@ fn a_lost_note_after_one_that_has_arrived_is_repaired_too() {
 #[test]
 fn replicas_give_up_notes_that_never_arrive_and_try_them_again_later() {
     let mut world = group(3, Directories::None);
-    let mut counts = Vec::new();
-    for pause in [20, 20, 20, 20, 20, 1000, 20] {
-        counts.push(write(&mut world).len());
-        pass(&mut world, pause * MS);
+    let mut noted = Vec::new();
+    for update in 0..60 {
+        if !write(&mut world).is_empty() {
+            noted.push(update);
+        }
+        pass(&mut world, 2000 * MS);
     }
-    assert_eq!((counts, applied(&world)), (vec![2, 2, 2, 2, 0, 0, 2], vec![7; 3]));
+    assert_eq!((noted, applied(&world)), (vec![0, 1, 2, 3, 19, 20, 21, 22, 54, 55, 56, 57], vec![60; 3]));
 }
 
 #[test]
