@@ -19,8 +19,18 @@ pub fn normalize(shown: &str) -> String {
         let parts = line.split('.').enumerate();
         let connection = line.starts_with("stats.ipcs.service");
         // Corosync has no keys with these prefixes under `stats.`.
-        let evensong_only =
-            ["api.", "clients.", "token.", "window.", "health.", "loop.", "membership.", "replica.", "sentinel."];
+        let evensong_only = [
+            "api.",
+            "clients.",
+            "token.",
+            "window.",
+            "health.",
+            "loop.",
+            "membership.",
+            "notes.",
+            "replica.",
+            "sentinel.",
+        ];
         if line
             .strip_prefix("stats.")
             .is_some_and(|rest| evensong_only.iter().any(|evensong_only| rest.starts_with(evensong_only)))

@@ -73,5 +73,8 @@ fn notes_are_encrypted_as_the_ring_is() {
     let mut rows = Vec::new();
     write_until(&lab, &mut stores[0], &mut rows, "notes arrive", || delivered(&lab) >= 50);
     await_followers(&mut stores);
-    expect_rows(&mut stores, &rows);
+    // Two replicas in memory can start without the third, which is then not told of a first start.
+    for store in &mut stores {
+        assert_eq!((store.rows(), store.number("losses") & !STARTS_EMPTY), (rows.clone(), 0));
+    }
 }
