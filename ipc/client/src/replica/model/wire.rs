@@ -104,8 +104,8 @@ pub enum Frame<'a> {
     Compare,
     /// Type 15: the index of that end, and 0, or 1 and the sender's digest.
     Digest { index: u64, digest: Option<u64> },
-    /// Type 16: the number of participants, and the index that each is known to hold, in the order of their ids. Type 17
-    /// appends the fields of type 2, and type 18 those of type 3. They are sent only if all participants have a tag.
+    /// Type 16: the number of participants, and the index that each is known to hold, in the order of their ids.
+    /// Type 17 appends the fields of type 2, and type 18 those of type 3. They are sent only if all have a tag.
     News { held: Vec<u64>, entry: Option<Proposal<'a>> },
 }
 

@@ -1,7 +1,8 @@
 //! Decides when this replica acknowledges, and whether by a note to the writer or by an ordered message.
 //!
 //! Every acknowledgement must reach the group's order in the end: a note does so in the writer's news, or else this
-//! replica repeats it in order. The choices here affect only speed. `Ledger::acknowledgeable` and `Notes` keep them safe.
+//! replica repeats it in order. The choices here affect only speed, because `Ledger::acknowledgeable` and `Notes` keep
+//! them safe.
 
 use std::time::Instant;
 

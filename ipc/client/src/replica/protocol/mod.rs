@@ -14,8 +14,8 @@
 //!   is sent after such a gap is delivered only in the next view, and that includes an acknowledgement. The entries
 //!   that some member has acknowledged within a view thus have no gap on any member, so a rank covers only those.
 //!
-//! A replica with a directory follows further rules, and so does a *note*, an acknowledgement outside the group's order.
-//! `docs/internals/REPLICATION.md` explains both.
+//! A replica with a directory follows further rules, and so does a *note*, an acknowledgement outside the group's
+//! order. `docs/internals/REPLICATION.md` explains both.
 //!
 //! `Protocol` routes events between these parts. Its caller passes in the time and the application's state, and takes
 //! out the messages and the work for the disk.
@@ -473,8 +473,8 @@ impl<T> Protocol<T> {
         self.change.on_change(change)
     }
 
-    /// The ring has ended, so the next messages may follow a gap. A replica with a directory leaves its view (rule 2). One
-    /// in memory goes on with ordered acknowledgements, which prove that there is no gap (rule 13).
+    /// The ring has ended, so the next messages may follow a gap. A replica with a directory leaves its view (rule 2).
+    /// One in memory goes on with ordered acknowledgements, which prove that there is no gap (rule 13).
     pub fn on_transitional(&mut self) -> Result<()> {
         if self.ledger.has_directory() {
             return self.on_change(|cluster| cluster.is_transitional = true);

@@ -1,7 +1,7 @@
 //! The network of the simulated group's notes, which loses, delays, reorders, repeats and misdirects them.
 //!
-//! Notes flow only while one member of a settled view writes alone, which random steps seldom bring about. So some steps
-//! are a whole spell of that, which may end in a broken ring.
+//! Notes flow only while one member of a settled view writes alone, which random steps seldom bring about. So some
+//! steps are a whole spell of that, which may end in a broken ring.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
