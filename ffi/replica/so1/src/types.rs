@@ -122,8 +122,8 @@ pub struct evensong_replica_id_t {
 #[derive(Clone, Copy, Default)]
 pub struct evensong_stamp_t {
     /// Grows with each loss, restore and recovery. It can also grow without one, as when a node returns after a
-    /// recovery, so only the loss callback tells of a loss. If no replica remembers the previous value, the new one comes
-    /// from the system clocks, and is greater only if those are synchronized.
+    /// recovery, so only the loss callback tells of a loss. If no replica remembers the previous value, the new one
+    /// comes from the system clocks, and is greater only if those are synchronized.
     pub history: u64,
     /// Grows with each update, consistent read and change of the group.
     pub position: u64,
