@@ -88,7 +88,7 @@ pub enum Input {
     /// The answer to `Output::Reload`: the new configuration. `None` means that it could not be read or applied; the
     /// errors were logged, and nothing changes.
     Reloaded(Option<Box<Reload>>),
-    /// The answer to `Output::ReopenLogs`.
+    /// The answer to an `Output::ReopenLogs`, and to all earlier ones that have had none.
     LogsReopened {
         /// The ticket of that output.
         ticket: u64,

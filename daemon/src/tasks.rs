@@ -1,6 +1,6 @@
 //! Background tasks: blocking work that the event loop must not wait for, such as reading the configuration
 //! or writing the blackbox. Each task runs on a thread of its own, and wakes the loop through an eventfd when it has
-//! finished.
+//! finished. The log files are reopened by the logging thread, which reports in the same way.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -8,7 +8,6 @@ use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{channel, Receiver, Sender};
 use std::sync::Arc;
-use std::time::Duration;
 
 use evensong_core::containment::contain_panic;
 use evensong_proto::Status;
@@ -19,16 +18,11 @@ use crate::log::{self, flight, Subsystem};
 use crate::process::{cluster_mark, RunDir};
 use crate::wakeup::Wakeup;
 
-/// How long opening the log's files may take before that counts as failed.
-const REOPEN_MAX: Duration = Duration::from_secs(5);
-
 /// A background task. A ticket is a number by which the node matches a result to its request.
 #[derive(Clone, Debug)]
 pub enum Task {
     /// Read the configuration for a reload. `Keys` holds the cmap keys of the active configuration.
     Read(Source, Keys),
-    /// Reopen the log files for the request with this ticket.
-    ReopenLogs(u64),
     /// Write the flight recorder (the blackbox) into this directory. Ticket 0 means that no client waits for the
     /// result.
     Dump(u64, PathBuf),
@@ -36,7 +30,7 @@ pub enum Task {
     RestoreRunDir { dir: Arc<RunDir>, has_failed: bool },
 }
 
-/// The result of a [`Task`].
+/// The result of a [`Task`], or of [`Tasks::reopen_logs`].
 #[derive(Debug)]
 pub enum TaskResult {
     /// The new configuration, or its first error. All errors have been logged.
@@ -67,23 +61,34 @@ impl Tasks {
 
     /// Starts a task. If no thread can be started, a failed result is queued instead.
     pub fn begin(&self, task: Task) {
-        let (work, sender, wakeup_fd) = (task.clone(), self.sender.clone(), Arc::clone(&self.wakeup_fd));
-        let run_and_report = move || {
-            // The channel is closed only when the loop is gone.
-            if sender.send(run(work)).is_ok() {
-                wakeup_fd.signal();
-            }
-        };
+        let (work, report) = (task.clone(), self.reporter());
+        let run_and_report = move || report(run(work));
         if let Err(error) = std::thread::Builder::new().name("task".to_owned()).spawn(run_and_report) {
             log::error!(Subsystem::Main, "Cannot start a thread for a background task: {error}");
             let failed = match task {
                 Task::Read(..) => TaskResult::Read(Err(format!("cannot start a thread: {error}"))),
-                Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, Status::Library),
                 Task::Dump(ticket, _) => TaskResult::Dumped(ticket, None),
                 Task::RestoreRunDir { .. } => TaskResult::RunDirRestored(Err(error)),
             };
             self.sender.send(failed).expect("this handle owns the receiver");
             self.wakeup_fd.try_signal();
+        }
+    }
+
+    /// Has the log files reopened for the request with this ticket. The result may come with a later ticket instead.
+    pub fn reopen_logs(&self, ticket: u64) {
+        let report = self.reporter();
+        log::reopen_then(move |status| report(TaskResult::LogsReopened(ticket, status)));
+    }
+
+    /// The function with which another thread passes a result to the loop.
+    fn reporter(&self) -> impl FnOnce(TaskResult) + Send + 'static {
+        let (sender, wakeup_fd) = (self.sender.clone(), Arc::clone(&self.wakeup_fd));
+        move |result| {
+            // The channel is closed only when the loop is gone.
+            if sender.send(result).is_ok() {
+                wakeup_fd.signal();
+            }
         }
     }
 
@@ -108,7 +113,6 @@ impl AsFd for Tasks {
 fn run(task: Task) -> TaskResult {
     match task {
         Task::Read(source, before) => TaskResult::Read(read(source, &before).inspect(cluster_mark::set).map(Box::new)),
-        Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, log::reopen_and_wait(REOPEN_MAX)),
         Task::Dump(ticket, dir) => TaskResult::Dumped(ticket, dump(&dir)),
         Task::RestoreRunDir { dir, has_failed } => TaskResult::RunDirRestored(dir.restore(has_failed)),
     }

@@ -94,7 +94,7 @@ impl<S: Environment> EventLoop<S> {
             self.tasks.begin(Task::Dump(ticket, self.env.state_dir()));
         }
         for ticket in self.outputs.effects.reopen.drain(..) {
-            self.tasks.begin(Task::ReopenLogs(ticket));
+            self.tasks.reopen_logs(ticket);
         }
     }
 

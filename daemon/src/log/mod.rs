@@ -69,8 +69,6 @@ static EXIT_DEADLINE: OnceLock<Instant> = OnceLock::new();
 
 enum Message {
     Record(Record),
-    /// Reopen the log files, and reply with the result.
-    Reopen(SyncSender<Status>),
     /// Carry out the requests in `PendingConfig`.
     Configure,
     /// Debug lines have been suppressed, so their count becomes due.
@@ -100,6 +98,8 @@ struct DebugLimits {
 struct PendingConfig {
     config: Option<LogConfig>,
     reopens: bool,
+    /// Takes the result of reopening the files.
+    on_reopened: Option<Box<dyn FnOnce(Status) + Send>>,
     /// Set if the `Configure` message did not fit into the queue. The thread checks this after every message that it
     /// receives.
     is_unsignalled: bool,
@@ -161,6 +161,14 @@ impl Queue {
     /// Asks the thread to reopen the log files, in the same way.
     fn reopen(&self) {
         self.request(|pending| pending.reopens = true);
+    }
+
+    /// Does the same, and has the thread call `on_reopened` in place of the function of any request that still waits.
+    fn reopen_then(&self, on_reopened: impl FnOnce(Status) + Send + 'static) {
+        self.request(|pending| {
+            pending.reopens = true;
+            pending.on_reopened = Some(Box::new(on_reopened));
+        });
     }
 
     fn request(&self, change: impl FnOnce(&mut PendingConfig)) {
@@ -268,10 +276,6 @@ fn write_all(
                 targets.write(&record);
             }
             Message::Suppressed => {}
-            Message::Reopen(answer) => {
-                // The caller may have timed out.
-                let _ = answer.send(targets.reopen());
-            }
             Message::Configure => is_due = true,
             Message::Flush(answer) => {
                 write_summaries(&mut targets, &debug.rates);
@@ -281,7 +285,7 @@ fn write_all(
             Message::Stop => return,
         }
         // The lock is released before the settings are applied, because opening a file can block.
-        let PendingConfig { config, reopens, .. } =
+        let PendingConfig { config, reopens, on_reopened, .. } =
             if is_due { std::mem::take(&mut *lock(pending)) } else { PendingConfig::default() };
         // New settings may switch the debug log off, so the counts come before them.
         if config.is_some() || summary_due.is_some_and(|due| due <= Instant::now()) {
@@ -295,7 +299,10 @@ fn write_all(
             configure(&mut targets, config);
         }
         if reopens {
-            targets.reopen();
+            let status = targets.reopen();
+            if let Some(on_reopened) = on_reopened {
+                on_reopened(status);
+            }
         }
         let lost = dropped.swap(0, Ordering::Relaxed);
         if lost > 0 {
@@ -408,15 +415,13 @@ pub fn reopen() {
     }
 }
 
-/// Reopens the log files, and returns the result for the client that has asked. It is `CS_ERR_LIBRARY` after `timeout`.
-pub fn reopen_and_wait(timeout: Duration) -> Status {
-    let deadline = Instant::now() + timeout;
-    let (sender, receiver) = mpsc::sync_channel(1);
-    let Some(queue) = QUEUE.get() else { return Status::Library };
-    if !queue.put_by(Message::Reopen(sender), deadline) {
-        return Status::Library;
+/// Asks the logging thread to reopen the log files, and to pass the result to `on_reopened`. One reopening serves all
+/// requests that wait for it, and only the function of the latest is called. So a blocked thread accumulates nothing.
+pub fn reopen_then(on_reopened: impl FnOnce(Status) + Send + 'static) {
+    match QUEUE.get() {
+        Some(queue) => queue.reopen_then(on_reopened),
+        None => on_reopened(Status::Library),
     }
-    receiver.recv_timeout(deadline.saturating_duration_since(Instant::now())).unwrap_or(Status::Library)
 }
 
 /// Makes the exiting daemon give up on a blocked target at `deadline`, even if it has not waited for `FLUSH_MAX` yet.

@@ -86,6 +86,17 @@ fn rotation_reopens_the_file() {
 }
 
 #[test]
+fn the_result_of_reopening_is_reported_once_the_new_file_exists() {
+    let dir = tempfile::tempdir().expect("temporary directory");
+    let path = dir.path().join("log");
+    let logger = start(&quiet(&path)).expect("starts");
+    std::fs::rename(&path, dir.path().join("log.1")).expect("renames");
+    let (sender, receiver) = mpsc::channel();
+    logger.queue.reopen_then(move |status| sender.send((status, path.exists())).expect("the test waits"));
+    assert_eq!(receiver.recv_timeout(TIMEOUT), Ok((Status::Ok, true)));
+}
+
+#[test]
 fn a_blocked_target_drops_messages_without_blocking_the_caller() {
     // The FIFO is open but never read, so the logging thread blocks once it is full.
     let dir = tempfile::tempdir().expect("temporary directory");

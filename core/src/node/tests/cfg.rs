@@ -214,10 +214,26 @@ fn reloads_run_one_after_another() {
 }
 
 #[test]
-fn log_files_are_reopened() {
+fn reopening_the_log_files_answers_the_requests_up_to_its_own() {
+    let mut bench = Bench::new(3);
+    assert_eq!(bench.ask(0, Request::ReopenLogs), [Seen::Reopen(1)]);
+    assert_eq!(bench.ask(1, Request::ReopenLogs), [Seen::Reopen(2)]);
+    assert_eq!(bench.ask(2, Request::ReopenLogs), [Seen::Reopen(3)]);
+    let seen = bench.feed(Input::LogsReopened { ticket: 2, status: Status::NotExist });
+    assert_eq!(seen, [0, 1].map(|client| Seen::Reply(client, Status::NotExist as u32)));
+    let seen = bench.feed(Input::LogsReopened { ticket: 3, status: Status::Ok });
+    assert_eq!(seen, [Seen::Reply(2, Status::Ok as u32)]);
+}
+
+#[test]
+fn reopening_the_log_files_fails_after_five_seconds_and_its_late_result_answers_no_other_request() {
     let mut bench = Bench::new(1);
     assert_eq!(bench.ask(0, Request::ReopenLogs), [Seen::Reopen(1)]);
-    assert_eq!(bench.feed(Input::LogsReopened { ticket: 7, status: Status::Ok }), []);
-    let seen = bench.feed(Input::LogsReopened { ticket: 1, status: Status::NotExist });
-    assert_eq!(seen, [Seen::Reply(0, Status::NotExist as u32)]);
+    bench.now = bench.now.after(Span::from_millis(4999));
+    assert_eq!(bench.feed(Input::Tick), []);
+    bench.now = bench.now.after(Span::from_millis(1));
+    assert_eq!(bench.node.next_deadline(), Some(bench.now));
+    assert_eq!(bench.feed(Input::Tick), [Seen::Reply(0, Status::Library as u32)]);
+    assert_eq!(bench.ask(0, Request::ReopenLogs), [Seen::Reopen(2)]);
+    assert_eq!(bench.feed(Input::LogsReopened { ticket: 1, status: Status::Ok }), []);
 }

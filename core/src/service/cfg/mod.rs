@@ -9,7 +9,7 @@ mod status;
 mod vote;
 pub mod wire;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use vote::{Verdict, Vote};
 pub use wire::CfgExec;
@@ -34,6 +34,8 @@ const LOG: &str = "CFG";
 const KILLED: u8 = 255;
 /// This key is 1 only while a reload changes the keys in cmap, whereas `RELOADING` is 1 for the whole reload.
 const RELOAD_IN_PROGRESS: &str = "config.reload_in_progress";
+/// How long opening the log's files may take before that counts as failed.
+const REOPEN_MAX: Span = Span::from_millis(5000);
 
 /// One client.
 #[derive(Debug, Default)]
@@ -54,6 +56,8 @@ pub struct Cfg {
     current_reload: Option<Vec<u64>>,
     /// A reload that was requested during the current one. It runs afterwards, because the file may have changed since.
     next: Option<Vec<u64>>,
+    /// The unanswered requests to reopen the log files, oldest first: the ticket, and the time at which it fails.
+    reopens: VecDeque<(u64, Instant)>,
     /// The members that have announced that they have loaded the new key, and those that have activated it.
     crypto_phases: [BTreeSet<NodeId>; 2],
 }
@@ -100,6 +104,7 @@ impl Cfg {
             }
             Request::ReopenLogs => {
                 let ticket = self.ticket(client);
+                self.reopens.push_back((ticket, context.now.after(REOPEN_MAX)));
                 context.outputs.push_back(Output::ReopenLogs { ticket });
                 Outcome::Later
             }
@@ -122,6 +127,14 @@ impl Cfg {
         if let Some((id, client)) = waiting {
             client.waits_for = None;
             answer(id, status, context);
+        }
+    }
+
+    /// Answers the first `count` requests to reopen the log files.
+    fn end_reopens(&mut self, count: usize, status: Status, context: &mut Context<'_>) {
+        let ended = Vec::from_iter(self.reopens.drain(..count));
+        for (ticket, _) in ended {
+            self.reply_to_ticket(ticket, status, context);
         }
     }
 
@@ -274,7 +287,8 @@ impl ControlService for Cfg {
     }
 
     fn logs_reopened(&mut self, ticket: u64, status: Status, context: &mut Context<'_>) {
-        self.reply_to_ticket(ticket, status, context);
+        let served = self.reopens.partition_point(|(waiting, _)| *waiting <= ticket);
+        self.end_reopens(served, status, context);
     }
 
     fn connect(&mut self, client: ClientId, _: &mut Context<'_>) {
@@ -340,10 +354,14 @@ impl ControlService for Cfg {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.vote.as_ref().map(|vote| vote.until)
+        let vote = self.vote.as_ref().map(|vote| vote.until);
+        let reopen = self.reopens.front().map(|(_, until)| *until);
+        vote.into_iter().chain(reopen).min()
     }
 
     fn tick(&mut self, context: &mut Context<'_>) {
         self.count(context);
+        let expired = self.reopens.partition_point(|(_, until)| *until <= context.now);
+        self.end_reopens(expired, Status::Library, context);
     }
 }
