@@ -11,6 +11,7 @@ use super::files::Directory;
 use super::notifier::Notifier;
 use super::requests::RequestQueue;
 use super::ring::{self, Consumer, Producer, RingBuffer};
+use super::size::Size;
 use crate::ipc::backlog::{Backlog, Queued, SharedBody};
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Loopback, QueueLevel, Waker};
 use crate::ipc::fault::Fault;
@@ -25,6 +26,7 @@ pub const RINGS: [&str; 3] = ["request", "response", "event"];
 pub struct QbConnection {
     /// The ring buffers' files. They are removed when the first request shows that the client has opened them.
     directory: Option<Directory>,
+    size: Size,
     requests: RequestQueue,
     events: EventQueue,
     notifier: Notifier,
@@ -33,10 +35,12 @@ pub struct QbConnection {
 impl QbConnection {
     /// Creates the ring buffers. `event_max`: the largest event that the client can read.
     pub fn new(peer: &Peer, mut directory: Directory, service: Service, event_max: u32) -> io::Result<QbConnection> {
-        let [requests, responses, events] = RINGS.map(|name| RingBuffer::create(&mut directory, name));
+        let size = Size::of(service);
+        let [requests, responses, events] = RINGS.map(|name| RingBuffer::create(&mut directory, name, size));
         let (requests, responses) = (Consumer::new(requests?), Producer::new(responses?));
         Ok(QbConnection {
             directory: Some(directory),
+            size,
             requests: RequestQueue::new(requests, responses, Codec::new(service), peer.credentials.uid()),
             events: EventQueue::new(Producer::new(events?), event_max),
             notifier: Notifier::new(peer.stream.try_clone()?, service == Service::Cpg)?,
@@ -44,8 +48,8 @@ impl QbConnection {
     }
 
     /// Bytes that a connection takes in `/dev/shm`.
-    pub fn memory() -> u64 {
-        RINGS.len() as u64 * u64::from(ring::DATA_SIZE + ring::HEADER_SIZE.next_multiple_of(page_size()))
+    pub fn memory(size: Size) -> u64 {
+        RINGS.len() as u64 * u64::from(size.bytes() + ring::HEADER_SIZE.next_multiple_of(page_size()))
     }
 
     /// If a response is pending, publishes the events, frees the consumed requests and then publishes the response.
@@ -65,13 +69,13 @@ impl QbConnection {
 /// sizes reveal a mismatch, because libqb resizes the files to its own layout. With another word size, the client's
 /// calls would never return. With another data size, every message that wraps around would be corrupted.
 #[cold]
-fn check_layout(directory: &Directory) -> Result<(), Fault> {
+fn check_layout(directory: &Directory, data_size: Size) -> Result<(), Fault> {
     let size = |name: &str| std::fs::symlink_metadata(directory.path(name)).ok().map(|file| file.len());
     // The header contains a `sem_t`, which has 16 bytes in a 32-bit process and 32 in a 64-bit one.
     if size("request-header").is_some_and(|size| size.abs_diff(ring::HEADER_SIZE.into()) == 16) {
         return Err(Fault::invalid("its libqb has a different word size than the daemon; use evensong's libraries"));
     }
-    let expected = u64::from(ring::DATA_SIZE);
+    let expected = u64::from(data_size.bytes());
     match RINGS.iter().filter_map(|ring| size(&format!("{ring}-data"))).find(|size| *size != expected) {
         Some(size) => Err(Fault::invalid(format!(
             "its libqb resized a ring buffer from {expected} to {size} bytes; use evensong's libraries"
@@ -100,7 +104,7 @@ impl Connection for QbConnection {
     }
 
     fn memory_size(&self) -> u64 {
-        QbConnection::memory()
+        QbConnection::memory(self.size)
     }
 
     fn has_request(&mut self) -> bool {
@@ -115,7 +119,7 @@ impl Connection for QbConnection {
             return Ok(None);
         }
         if let Some(directory) = &self.directory {
-            check_layout(directory)?;
+            check_layout(directory, self.size)?;
             self.directory = None;
         }
         let peeked = self.requests.peek();
@@ -171,7 +175,7 @@ impl Connection for QbConnection {
         let (ring, in_call) = (&mut self.events.ring, self.requests.in_call()?);
         let unread = ring.unread()?;
         let read = ring.written() - u64::from(unread);
-        Ok(QueueLevel { unread, occupied: unread, quota: ring::DATA_SIZE, read, in_call })
+        Ok(QueueLevel { unread, occupied: unread, quota: self.size.bytes(), read, in_call })
     }
 
     fn notify_on_space(&mut self) {

@@ -8,6 +8,7 @@ use evensong_proto::{Service, Status};
 use super::codec::setup;
 use super::connection::{QbConnection, RINGS};
 use super::files::Directory;
+use super::size::Size;
 use crate::ipc::listener::{Answer, Dialect, Gate, Peer, Progress, Refusal};
 use crate::ipc::shared::{is_closed, send};
 
@@ -26,9 +27,10 @@ impl Dialect for Qb {
 
     fn answer(&self, request: &[u8], peer: &Peer, gate: &Gate<'_>, _now: Instant) -> Result<Answer, Refusal> {
         let buffer = setup::decode(request).ok_or_else(|| peer.refusal(Status::Library, "invalid libqb handshake"))?;
-        gate.admit(peer, self.0, QbConnection::memory())?;
+        let memory = QbConnection::memory(Size::of(self.0));
+        gate.admit(peer, self.0, memory)?;
         accept(peer, self.0, buffer).map_err(|error| {
-            let kib = QbConnection::memory() / 1024;
+            let kib = memory / 1024;
             let refuse = if is_closed(&error) { Peer::refusal } else { Peer::failure };
             refuse(peer, Status::NoResources, format!("cannot set up {kib} KiB of shared memory in /dev/shm: {error}"))
         })
@@ -46,9 +48,10 @@ impl Dialect for Qb {
 }
 
 fn accept(peer: &Peer, service: Service, buffer: u32) -> io::Result<Answer> {
-    let directory = Directory::create(peer.credentials.uid(), peer.credentials.gid(), QbConnection::memory())?;
-    let response = setup::accept(&RINGS.map(|ring| directory.path(ring)));
-    let connection = QbConnection::new(peer, directory, service, buffer)?;
+    let size = Size::of(service);
+    let directory = Directory::create(peer.credentials.uid(), peer.credentials.gid(), QbConnection::memory(size))?;
+    let response = setup::accept(&RINGS.map(|ring| directory.path(ring)), size.message_max());
+    let connection = QbConnection::new(peer, directory, service, buffer.min(size.message_max()))?;
     // libqb needs the response in a single write, and waits for it without a timeout. If the peer is gone, epoll reports
     // the hangup.
     Ok(match send(&peer.stream, &response) {

@@ -4,7 +4,7 @@
 //! for requests, responses and events. Each request and event is also signalled by one byte on the client's socket.
 //!
 //! - `sockets`, `handshake`: accept new clients
-//! - `ring`, `files`: the ring buffers, and the directory that holds those of one connection
+//! - `ring`, `size`, `files`: the ring buffers, their size, and the directory that holds those of one connection
 //! - `notifier`, `flood`: the signalling bytes, and polling instead of wake-ups for a client that floods the daemon
 //! - `codec`: decodes and encodes the messages
 //! - `connection`: one client's connection, with `requests` as its inbound and `events` as its outbound direction
@@ -18,6 +18,7 @@ mod handshake;
 mod notifier;
 mod requests;
 mod ring;
+mod size;
 mod sockets;
 
 pub use sockets::listen;

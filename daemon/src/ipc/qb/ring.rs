@@ -9,8 +9,9 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 
 use evensong_shm::Body;
 
-use super::codec::{MESSAGE_MAX, REQUEST_HEADER};
+use super::codec::REQUEST_HEADER;
 use super::files::Directory;
+use super::size::Size;
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::{intact, Semaphore};
 use crate::sys::mapping::Mapping;
@@ -33,17 +34,8 @@ const COMMITTED: u32 = 0xA1A1_A1A1;
 /// The flow-control level at which libcpg refuses messages but still makes calls.
 const NO_MESSAGES: u32 = 2;
 
-/// Size of a data file. The client computes it from [`MESSAGE_MAX`]: it adds 13 bytes and rounds up to its page size,
-/// or to 16 KiB on ARM, MIPS, PowerPC and SPARC. The result is 1 MiB on every platform.
-pub const DATA_SIZE: u32 = 1 << 20;
-const _: () = assert!((MESSAGE_MAX + 13).next_multiple_of(4096) == DATA_SIZE);
-
 fn chunk_size(len: u32) -> u32 {
     CHUNK_HEADER + len.next_multiple_of(4)
-}
-
-fn wrap(position: u32) -> u32 {
-    position.checked_sub(DATA_SIZE).unwrap_or(position)
 }
 
 /// The two mappings of a ring buffer.
@@ -51,15 +43,16 @@ fn wrap(position: u32) -> u32 {
 pub struct RingBuffer {
     header: Mapping,
     data: Rc<Mapping>,
+    size: Size,
 }
 
 impl RingBuffer {
     /// Creates the files `NAME-header` and `NAME-data`.
-    pub fn create(directory: &mut Directory, name: &str) -> io::Result<RingBuffer> {
+    pub fn create(directory: &mut Directory, name: &str, size: Size) -> io::Result<RingBuffer> {
         let (header_name, data_name) = (format!("{name}-header"), format!("{name}-data"));
         let header = Mapping::new(&directory.file(&header_name, HEADER_SIZE)?, HEADER_SIZE)?;
-        let data = Rc::new(Mapping::circular(&directory.file(&data_name, DATA_SIZE)?, DATA_SIZE)?);
-        header.word(WORDS).store(DATA_SIZE / 4, Relaxed);
+        let data = Rc::new(Mapping::circular(&directory.file(&data_name, size.bytes())?, size.bytes())?);
+        header.word(WORDS).store(size.bytes() / 4, Relaxed);
         header.write(HEADER_PATH, Body::of_slice(directory.path(&header_name).as_bytes()));
         header.write(DATA_PATH, Body::of_slice(directory.path(&data_name).as_bytes()));
         header.word(REFERENCES).store(1, Relaxed);
@@ -67,7 +60,12 @@ impl RingBuffer {
         if header.is_lost() {
             return Err(nix::Error::ENOSPC.into());
         }
-        Ok(RingBuffer { header, data })
+        Ok(RingBuffer { header, data, size })
+    }
+
+    #[inline]
+    fn wrap(&self, position: u32) -> u32 {
+        position.checked_sub(self.size.bytes()).unwrap_or(position)
     }
 
     /// Fails if a file was truncated or `valid` is false. Truncation is reported first, because it also makes the
@@ -136,13 +134,14 @@ impl Consumer {
     fn chunk(&self, position: u32) -> Result<Chunk, Fault> {
         let [len, magic] = [0, 4].map(|at| self.ring.data.word(position + at).load(Relaxed));
         // The client controls the count of chunks, which must not exceed what the data file can hold.
-        let plausible = self.known <= DATA_SIZE / chunk_size(REQUEST_HEADER);
-        self.ring.check(plausible && magic == COMMITTED && (REQUEST_HEADER..=MESSAGE_MAX).contains(&len))?;
+        let plausible = self.known <= self.ring.size.bytes() / chunk_size(REQUEST_HEADER);
+        let has_valid_len = (REQUEST_HEADER..=self.ring.size.message_max()).contains(&len);
+        self.ring.check(plausible && magic == COMMITTED && has_valid_len)?;
         Ok(Chunk { at: position + CHUNK_HEADER, len })
     }
 
     fn after(&self, chunk: Chunk) -> u32 {
-        wrap(chunk.at + chunk.len.next_multiple_of(4))
+        self.ring.wrap(chunk.at + chunk.len.next_multiple_of(4))
     }
 
     /// Moves past the peeked chunk.
@@ -216,8 +215,8 @@ impl Producer {
     /// Bytes that the client has not read.
     pub fn unread(&mut self) -> Result<u32, Fault> {
         let read = self.ring.header.word(READ).load(Acquire);
-        self.ring.check(read < DATA_SIZE / 4)?;
-        let unread = wrap(self.position + DATA_SIZE - read * 4);
+        self.ring.check(read < self.ring.size.bytes() / 4)?;
+        let unread = self.ring.wrap(self.position + self.ring.size.bytes() - read * 4);
         self.ring.check(unread <= self.unread)?;
         self.unread = unread;
         Ok(unread)
@@ -226,7 +225,7 @@ impl Producer {
     /// Whether a chunk of `len` bytes fits.
     #[inline]
     pub fn fits(&mut self, len: u32) -> Result<bool, Fault> {
-        let limit = DATA_SIZE.saturating_sub(chunk_size(len));
+        let limit = self.ring.size.bytes().saturating_sub(chunk_size(len));
         Ok(self.unread < limit || self.unread()? < limit)
     }
 
@@ -244,7 +243,7 @@ impl Producer {
             data.write(at, *part);
             at += part.len();
         }
-        self.position = wrap(self.position + chunk_size(len));
+        self.position = self.ring.wrap(self.position + chunk_size(len));
         self.unread += chunk_size(len);
         self.written += u64::from(chunk_size(len));
         self.unpublished += 1;
@@ -270,12 +269,16 @@ mod tests {
 
     use super::*;
 
+    const SIZE: Size = Size::of(evensong_proto::Service::Cmap);
+    const MESSAGE_MAX: u32 = SIZE.message_max();
+
     fn ends() -> io::Result<(Producer, Consumer)> {
-        let (header, data, size) = (tempfile::tempfile()?, tempfile::tempfile()?, DATA_SIZE);
+        let (header, data, size) = (tempfile::tempfile()?, tempfile::tempfile()?, SIZE.bytes());
         header.set_len(HEADER_SIZE.into())?;
         data.set_len(size.into())?;
         let data = Rc::new(Mapping::circular(&data, size)?);
-        let ring = || Mapping::new(&header, HEADER_SIZE).map(|header| RingBuffer { header, data: data.clone() });
+        let ring =
+            || Mapping::new(&header, HEADER_SIZE).map(|header| RingBuffer { header, data: data.clone(), size: SIZE });
         Ok((Producer::new(ring()?), Consumer::new(ring()?)))
     }
 

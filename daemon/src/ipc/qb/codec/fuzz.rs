@@ -3,14 +3,14 @@
 
 use evensong_proto::{Reply, Request, Status};
 
-use super::{cpg, setup, Action, Codec, Message, MESSAGE_MAX, SERVICES};
+use super::{cpg, setup, Action, Codec, Message, SERVICES};
 
 /// Decodes `data` as a handshake, as a zero-copy buffer, and as a request of every service, before and after the client
 /// has joined a cpg group.
 pub fn run(data: &[u8]) {
     let len = data.len() as u32;
     let in_bounds = |request: &Request, at: u32| request.payload().is_none_or(|payload| at + payload.len() <= len);
-    assert!(setup::decode(data).is_none_or(|size| size <= MESSAGE_MAX));
+    assert!(setup::decode(data).is_none() || data.starts_with(&[0xff; 4]));
     assert!(cpg::decode_buffer(data, len).ok().is_none_or(|request| in_bounds(&request, cpg::BUFFER_PAYLOAD)));
     for (service, _) in SERVICES {
         let (mut codec, mut out) = (Codec::new(service), Message::default());

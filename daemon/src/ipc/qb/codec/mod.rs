@@ -29,8 +29,6 @@ pub const SERVICES: [(Service, &str); 5] = [
     (Service::Quorum, "quorum"),
     (Service::Votequorum, "votequorum"),
 ];
-/// The largest message in either direction. With libqb's overhead, it fills a ring buffer of 1 MiB.
-pub const MESSAGE_MAX: u32 = (1 << 20) - 16;
 /// The smallest request.
 pub const REQUEST_HEADER: u32 = 16;
 /// The size of a response that has only a status.
