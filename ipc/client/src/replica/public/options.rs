@@ -81,7 +81,7 @@ impl ReplicaOptions {
     /// [`Replica::read_with_version`](crate::Replica::read_with_version). The state must match the version exactly,
     /// because replicas with equal versions exchange no snapshot.
     ///
-    /// A copy from a group with directories gets [`Loss::Discards`](crate::Loss::Discards) unless the group can prove
+    /// A copy from a group with directories gets [`Loss::Discards`] unless the group can prove
     /// that it has the copy's updates. That can fail after 256 changes of the group, or if all directories are lost.
     pub fn resume(self, version: Version) -> ReplicaOptions {
         ReplicaOptions { saved: Some(version), ..self }
