@@ -83,7 +83,7 @@ static void forged_length(struct conn *conn)
 
 static void unknown_kinds(struct conn *conn)
 {
-	static const uint16_t kinds[] = {0x0200, 0x020b, 0xffff, 0x1400, 0x1406, 1, 0x0100, EVS_MCAST, EVS_JOIN, EVS_GROUPS};
+	static const uint16_t kinds[] = {0x0200, 0x020c, 0xffff, 0x1400, 0x1406, 1, 0x0100, EVS_MCAST, EVS_JOIN, EVS_GROUPS};
 
 	request(conn, kinds[random_below(10)], 2, 0, 1, random_below(100));
 	publish(conn, conn->tail);
