@@ -24,12 +24,13 @@ use evensong_proto::ids::{NodeId, RingId};
 use self::burst::Burst;
 use self::cancels::Cancels;
 use self::idleness::Idleness;
-use self::rest::{Cue, Rest};
+use self::rest::{Cue, Limit, Rest};
 use self::senders::Senders;
 use super::congestion::{delay_target, Loss, Rotation};
 use super::env::{Env, Outputs, View};
 use super::mutation::Mutation;
 use super::timer::Timer;
+use crate::config::MAX_MESSAGES;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::wire::token::Token;
@@ -103,11 +104,13 @@ pub struct TokenHold {
     base_rotation: Span,
     /// The time by which the token must have left after that visit.
     leaves_by: Instant,
+    /// When the forwarded token is back, unless it is held or lost on its way.
+    due_back: Instant,
     /// When the hold after the latest visit began, and how long it has lasted.
     hold: Option<(Instant, Span)>,
     rest: Rest,
     /// The limit of a rest that follows the latest visit.
-    rest_limit: Span,
+    rest_limit: Limit,
     /// The token's total of rests on its last arrival.
     rested: u32,
     burst: Burst,
@@ -243,13 +246,16 @@ impl TokenHold {
     }
 
     /// The token may rest for longer than one hop only at a node that sends alone.
-    fn rest_limit_after(&self, visit: &VisitSummary, view: View<'_>, env: &Env) -> Span {
+    ///
+    /// That node delivers its own messages before it knows that any member has them. A slow writer therefore gets no
+    /// more pauses than corosync's visit has frames. It gets only one if the token is late, as after a hold elsewhere.
+    fn rest_limit_after(&self, visit: &VisitSummary, view: View<'_>, env: &Env) -> Limit {
         let others_need_token = self.idleness.others_sent() || visit.others_wait || self.cancels.is_wanted();
-        if env.features.sender_hold && !others_need_token {
-            longest_rest(visit.rotation, env)
-        } else {
-            visit.rotation / view.members.len() as u64
+        if others_need_token || !env.features.sender_hold {
+            return Limit { time: visit.rotation / view.members.len() as u64, pauses: 1 };
         }
+        let pauses = if env.now > self.due_back { 1 } else { MAX_MESSAGES };
+        Limit { time: longest_rest(visit.rotation, env), pauses }
     }
 
     /// Whether the token of an idle ring keeps circulating for another member. It does so no longer than corosync's.
@@ -263,7 +269,8 @@ impl TokenHold {
     pub fn keep_resting(&mut self, mut token: Token, afterwards: Afterwards, env: &Env) -> Option<Token> {
         if afterwards == Afterwards::MayRest && self.allows_rest {
             // The other members' timers allow for one hold in a rotation, so a hold and a rest together take no longer.
-            let limit = self.rest_limit.min(self.leaves_by.since(env.now));
+            let mut limit = self.rest_limit;
+            limit.time = limit.time.min(self.leaves_by.since(env.now));
             if let Some(until) = self.rest.wait(limit, self.base_rotation, env.now) {
                 self.wait_until(token, until);
                 return None;
@@ -284,6 +291,7 @@ impl TokenHold {
         if env.features.sender_hold {
             token.rested = token.rested.wrapping_add((rested.0 / 1000) as u32);
         }
+        self.due_back = latest_return(self.base_rotation, env);
         self.idleness.on_forward(token);
         self.cancels.on_forward();
         self.senders.on_forward();
@@ -372,15 +380,21 @@ impl TokenHold {
         self.cancels.request(self.holder(ring), ring, env, outputs);
     }
 
-    /// The member at which the token may rest for more than a hop, unless this node has already asked it.
+    /// The member at which the token may rest for more than a hop, unless this node has just asked it. If that member
+    /// still sends a whole pause later, the cancel may have been lost.
     #[inline]
     pub fn unasked_sender(&self, env: &Env) -> Option<NodeId> {
         if !env.features.all_evensong || self.held.is_some() {
             return None;
         }
         let sender = self.senders.lone()?;
-        if sender == env.me || self.cancels.has_asked(sender) {
+        if sender == env.me {
             return None;
+        }
+        if let Some(asked_at) = self.cancels.asked_at(sender) {
+            if self.senders.active_at().since(asked_at) <= longest_rest(self.base_rotation, env) {
+                return None;
+            }
         }
         Some(sender)
     }
@@ -411,7 +425,7 @@ impl TokenHold {
     }
 }
 
-/// The limit of a rest at the only sender, on a ring whose `rotation` takes this long without load.
+/// The limit of a pause at the only sender, on a ring whose `rotation` takes this long without load.
 fn longest_rest(rotation: Span, env: &Env) -> Span {
     delay_target(rotation).min(env.config.hold)
 }

@@ -13,8 +13,8 @@ pub(super) struct Cancels {
     /// When this node has cancelled a hold since its last visit or, as the holder on a large ring, has received a
     /// cancel.
     requested: Option<Instant>,
-    /// The member to which this node has sent a cancel since its last visit, or `ALL`.
-    asked: Option<NodeId>,
+    /// The member to which this node has sent a cancel since its last visit, or `ALL`, and when.
+    asked: Option<(NodeId, Instant)>,
     /// Whether another member has sent a cancel since the token last left this node.
     wanted: bool,
 }
@@ -42,9 +42,14 @@ impl Cancels {
         self.requested.is_some()
     }
 
+    /// When this node has last sent a cancel to `node`, if it has since its last visit.
     #[inline]
-    pub fn has_asked(&self, node: NodeId) -> bool {
-        self.asked.is_some_and(|asked| asked == node || asked == ALL)
+    pub fn asked_at(&self, node: NodeId) -> Option<Instant> {
+        let (asked, at) = self.asked?;
+        if asked != node && asked != ALL {
+            return None;
+        }
+        Some(at)
     }
 
     /// Ends a hold. On a large ring, the cancel goes only to the `holder`. The other members need it only if the token
@@ -56,7 +61,7 @@ impl Cancels {
 
     /// Sends a cancel to one member or to `ALL`.
     pub fn ask(&mut self, to: NodeId, ring: RingId, env: &Env, outputs: &mut Outputs) {
-        self.asked = Some(to);
+        self.asked = Some((to, env.now));
         if to != env.me {
             send(outputs, to, Bytes::from(frame::hold_cancel(env.me, ring)));
         }

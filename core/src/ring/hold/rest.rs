@@ -4,8 +4,9 @@
 //! node measures how long after a delivery their next message comes. The token rests if such a pause is likely to end
 //! within the *limit*, which bounds what the rest costs the other members:
 //!
-//! - While this node sends alone, the limit is the time that a visit's load may add to a rotation. Another member ends
-//!   the rest sooner with a hold cancel, and then has the token within one rotation.
+//! - While this node sends alone, the limit is the time that a visit's load may add to a rotation. A slow writer would
+//!   pay for a rotation after every second or third message, so the first pauses of a rest each have the whole limit.
+//!   Another member ends the rest sooner with a hold cancel, and then has the token within one rotation.
 //! - While other members send too, the limit is one hop of the token. Waiting longer for a message would cost more than
 //!   passing the token to a member that has one. All such rests together last at most one rotation.
 
@@ -21,6 +22,26 @@ pub(super) enum Cue {
     Other,
 }
 
+/// How long a rest may last.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Limit {
+    pub time: Span,
+    /// This many pauses may each take `time`. A rest with more pauses may take it only once, in total.
+    pub pauses: u32,
+}
+
+/// The current rest.
+#[derive(Clone, Copy, Debug)]
+struct Period {
+    began: Instant,
+    /// The number of pauses so far.
+    pauses: u32,
+    /// When the first pause would have reached the limit.
+    first_end: Instant,
+    /// When the current pause does.
+    end: Instant,
+}
+
 /// Decides whether the token rests at this node, and for how long.
 #[derive(Debug, Default)]
 pub(super) struct Rest {
@@ -28,8 +49,7 @@ pub(super) struct Rest {
     pauses: [Pauses; 2],
     /// The cue and the start of the current pause.
     pause: Option<(Cue, Instant)>,
-    /// When the current rest began, and when it reaches its limit.
-    period: Option<(Instant, Instant)>,
+    period: Option<Period>,
 }
 
 impl Rest {
@@ -55,33 +75,36 @@ impl Rest {
     }
 
     /// Begins or continues a rest after a cue. Returns until when to wait for the next message, or `None` if the token
-    /// must go on. A rest that continues keeps its first `limit`.
+    /// must go on.
     ///
     /// The wait allows for twice the expected pause, and for one more `rotation`, which is what a late message would
     /// otherwise lose.
-    pub fn wait(&mut self, limit: Span, rotation: Span, now: Instant) -> Option<Instant> {
+    pub fn wait(&mut self, limit: Limit, rotation: Span, now: Instant) -> Option<Instant> {
         let (cue, since) = self.pause?;
         if since != now {
             return None;
         }
-        let (began, end) = self.period.unwrap_or((now, now + limit));
-        if now >= end {
+        let end = now + limit.time;
+        let mut period = self.period.unwrap_or(Period { began: now, pauses: 0, first_end: end, end });
+        period.end = if period.pauses < limit.pauses { end } else { period.first_end };
+        period.pauses += 1;
+        if now >= period.end {
             return None;
         }
-        let pause = self.pauses[cue as usize].expected_within(end.since(now))?;
-        self.period = Some((began, end));
-        Some(end.min(now + pause * 2 + rotation))
+        let pause = self.pauses[cue as usize].expected_within(period.end.since(now))?;
+        self.period = Some(period);
+        Some(period.end.min(now + pause * 2 + rotation))
     }
 
     /// When the current rest reaches its limit.
     #[inline]
     pub fn latest_end(&self) -> Option<Instant> {
-        self.period.map(|(_, end)| end)
+        self.period.map(|period| period.end)
     }
 
     /// The token leaves this node. Returns for how long it has rested.
     pub fn end(&mut self, now: Instant) -> Span {
-        self.period.take().map_or(Span::ZERO, |(began, _)| now.since(began))
+        self.period.take().map_or(Span::ZERO, |period| now.since(period.began))
     }
 }
 
@@ -103,7 +126,7 @@ mod tests {
 
     fn wait(rest: &mut Rest, cue: Cue, limit: u64, now: u64) -> Option<u64> {
         rest.on_cue(cue, Instant(now));
-        rest.wait(Span(limit), ROTATION, Instant(now)).map(|until| until.0)
+        rest.wait(Limit { time: Span(limit), pauses: 1 }, ROTATION, Instant(now)).map(|until| until.0)
     }
 
     #[test]
@@ -120,6 +143,17 @@ mod tests {
             wait(&mut rest, Cue::Own, 100, now)
         });
         assert_eq!((waits, rest.end(Instant(1090))), ([Some(1090), Some(1100), Some(1100), None], Span(90)));
+    }
+
+    #[test]
+    fn the_first_pauses_each_have_the_whole_limit() {
+        let mut rest = after_pauses(Cue::Own, 60);
+        let waits = [1000, 1060, 1120, 1180].map(|now| {
+            rest.on_message(Instant(now));
+            rest.on_cue(Cue::Own, Instant(now));
+            rest.wait(Limit { time: Span(100), pauses: 3 }, ROTATION, Instant(now)).map(|until| until.0)
+        });
+        assert_eq!(waits, [Some(1100), Some(1160), Some(1220), None]);
     }
 
     #[test]

@@ -69,6 +69,12 @@ impl Senders {
         self.newest.map(|(_, node)| node)
     }
 
+    /// When the newest frame was sent or received.
+    #[inline]
+    pub fn active_at(&self) -> Instant {
+        self.active_at
+    }
+
     /// The member at which the token may rest for more than a hop: the last sender, unless it follows another one in
     /// the current rotation.
     #[inline]

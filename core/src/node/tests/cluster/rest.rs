@@ -74,6 +74,43 @@ fn a_lost_hold_cancel_delays_a_message_by_at_most_one_rest() {
     }
 }
 
+/// A broadcast counts once, and each rotation adds three frames.
+#[test]
+fn a_slow_writer_keeps_the_token_for_as_many_messages_as_a_visit_of_corosync_has() {
+    let pause = Span::from_millis(2);
+    let mut cluster = ring(3);
+    write_serially(&mut cluster, 20, pause);
+    let mut unbroken = vec![0];
+    for _ in 0..100 {
+        let before = cluster.sent;
+        write_serially(&mut cluster, 1, pause);
+        if cluster.sent - before == 1 {
+            *unbroken.last_mut().expect("not empty") += 1;
+        } else {
+            unbroken.push(0);
+        }
+    }
+    assert!(unbroken.len() <= 12, "the token left too often: {unbroken:?}");
+    assert!(unbroken.iter().all(|messages| *messages <= 17), "{unbroken:?}");
+}
+
+#[test]
+fn a_node_repeats_a_lost_hold_cancel_while_a_slow_writer_keeps_the_token() {
+    let pause = Span::from_millis(2);
+    for count in 20..40 {
+        let mut cluster = ring(3);
+        write_serially(&mut cluster, count, pause);
+        cluster.filtered = Some(FrameType::HoldCancel);
+        cluster.mcast(3, b"mine", Guarantee::Agreed);
+        let start = cluster.now;
+        while !cluster.take(3).contains(&"3:mine".to_owned()) {
+            write_serially(&mut cluster, 1, pause);
+            cluster.filtered = None;
+            assert!(cluster.now.since(start) < Span::from_millis(10), "after {count} messages");
+        }
+    }
+}
+
 /// Without a rest at node 2, its answer would just miss the token, and an exchange would take two rotations.
 #[test]
 fn a_request_and_its_answer_take_one_rotation() {
