@@ -47,19 +47,6 @@ fn members_with_either_library_agree_through_a_node_failure() {
     group.check();
 }
 
-/// The clients of three nodes compete for the token, so that most leaves have to wait for it.
-#[test]
-fn neither_library_polls_in_a_join_that_follows_a_leave() {
-    let Some(lab) = lab(3) else { return };
-    lab.form(&[Engine::Evensong; 3]);
-    let source = compile::source("lab/switch.c");
-    let [staged, system] = [Against::Staged, Against::System].map(|against| compile(&source, against));
-    let programs = [lab.node(1).client(&staged), lab.node(2).client(&staged), debian(lab.node(3), &system)];
-    for mut running in programs.map(|program| program.spawn()) {
-        assert_eq!(running.line().as_deref(), Some("ok"), "{}", running.stderr_text());
-    }
-}
-
 #[test]
 fn the_daemon_sleeps_after_a_flood_and_a_backlog() {
     let Some(lab) = single("") else { return };

@@ -145,11 +145,6 @@ impl Node {
         self.multicast.cpg.client_in(group, *pid)
     }
 
-    /// The result that a cpg client's join would have now.
-    pub fn check_join(&self, client: ClientId, pid: u32, group: &GroupName) -> Result<(), Status> {
-        self.multicast.cpg.check_join(client, pid, group)
-    }
-
     /// The result that a cpg client's leave would have now.
     pub fn check_leave(&self, client: ClientId, group: &GroupName) -> Result<(), Status> {
         self.multicast.cpg.check_leave(client, group)

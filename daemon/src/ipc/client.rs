@@ -5,7 +5,6 @@ use evensong_proto::Service;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
 use super::backlog::Backlog;
-use super::busy::BusyJoin;
 use super::chunk::Pool;
 use super::connection::{BacklogState, Connection, Leave};
 use super::fault::{Fault, FaultKind};
@@ -63,7 +62,6 @@ pub struct Client {
     pub(super) is_stopping: bool,
     /// Keeps it blocked for a while after flow control has refused one of its calls.
     pub(super) refusal: RecentRefusal,
-    pub(super) busy_join: BusyJoin,
     pub(super) lag: Lag,
     pub(super) reassembly: Box<Reassembly>,
     pub(super) counters: Counters,
@@ -87,7 +85,6 @@ impl Client {
             must_read: false,
             is_stopping: false,
             refusal: RecentRefusal::default(),
-            busy_join: BusyJoin::default(),
             lag: Lag::default(),
             reassembly: Box::default(),
             counters: Counters::default(),

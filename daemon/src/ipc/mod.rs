@@ -5,8 +5,8 @@
 //! corosync 2 and 3 libraries. `shared` guards access to the memory and files that these *foreign* clients control.
 //!
 //! The rest is common to all dialects: `clients` is the connection table, `requests` the inbound path and `server`
-//! the outbound one. The node reads a request through `source`. `backlog`, `busy`, `lag`, `reassembly` and `refusal`
-//! hold per-client state and do not know the table. `monitor` tells the node which clients are behind in reading their
+//! the outbound one. The node reads a request through `source`. `backlog`, `lag`, `reassembly` and `refusal` hold
+//! per-client state and do not know the table. `monitor` tells the node which clients are behind in reading their
 //! events, and the node makes all flow-control decisions.
 
 mod acceptor;
@@ -14,7 +14,6 @@ mod access;
 mod backlog;
 mod budget;
 mod burst;
-mod busy;
 mod chunk;
 mod client;
 mod clients;

@@ -236,19 +236,7 @@ impl<R: Router> Batch<'_, R> {
                 return Decision::Wait(Wait::Turn);
             }
         }
-        if self.awaits_leave(request) {
-            return Decision::Wait(Wait::Turn);
-        }
         Decision::Accept
-    }
-
-    /// Whether the request is a join that must wait for the delivery of its client's previous leave.
-    #[inline]
-    fn awaits_leave(&mut self, request: &Request) -> bool {
-        let Request::CpgJoin { pid, group, .. } = request else { return false };
-        let is_busy = self.node.check_join(self.id, *pid, group) == Err(Status::Busy);
-        let now = self.now.core;
-        self.client().is_some_and(|client| client.busy_join.must_wait(is_busy, now))
     }
 
     /// Whether the request joins a group from which the same process is still departing. A process stays in the group

@@ -180,23 +180,7 @@ impl Cpg {
 
     /// cpg_join.
     pub fn join(&mut self, client: ClientId, pid: u32, group: &GroupName, flags: u32) -> Result<Message, Status> {
-        self.check_join(client, pid, group)?;
-        let index = self.groups.open(group);
-        self.groups.attach(index, client);
-        let wants_initial = flags & FLAG_INITIAL_TOTEM != 0;
-        self.initial_due += usize::from(wants_initial);
-        let state = self.client(client)?;
-        state.initial_due = wants_initial;
-        state.is_expendable = flags & JOIN_EXPENDABLE != 0;
-        state.wants_transitional = flags & JOIN_TRANSITIONAL != 0;
-        state.note_credit = if flags & JOIN_NOTES != 0 { Some(Credit::default()) } else { None };
-        state.joined = Some(Joined { group: index, pid, state: State::JoinStarted });
-        Ok(Message::CpgJoin(Box::new(Membership { group: *group, pid, reason: REASON_JOIN })))
-    }
-
-    /// The result that [`Cpg::join`] would have.
-    pub fn check_join(&self, client: ClientId, pid: u32, group: &GroupName) -> Result<(), Status> {
-        let state = self.clients.get(client).filter(|state| !state.finalized).ok_or(Status::BadHandle)?;
+        let state = self.client(client)?.joined.map(|joined| joined.state);
         if let Some(member) = self.client_in(group, pid) {
             // A membership that is ending will let the join succeed.
             return Err(if self.sender(member).is_ok() { Status::Exist } else { Status::TryAgain });
@@ -209,11 +193,22 @@ impl Cpg {
         if self.leaving.contains(&(*group, pid)) {
             return Err(Status::TryAgain);
         }
-        match state.joined.map(|joined| joined.state) {
-            None => Ok(()),
-            Some(State::LeaveStarted) => Err(Status::Busy),
-            Some(State::JoinStarted | State::JoinCompleted) => Err(Status::Exist),
+        match state {
+            None => {}
+            Some(State::LeaveStarted) => return Err(Status::Busy),
+            Some(State::JoinStarted | State::JoinCompleted) => return Err(Status::Exist),
         }
+        let index = self.groups.open(group);
+        self.groups.attach(index, client);
+        let wants_initial = flags & FLAG_INITIAL_TOTEM != 0;
+        self.initial_due += usize::from(wants_initial);
+        let state = self.client(client)?;
+        state.initial_due = wants_initial;
+        state.is_expendable = flags & JOIN_EXPENDABLE != 0;
+        state.wants_transitional = flags & JOIN_TRANSITIONAL != 0;
+        state.note_credit = if flags & JOIN_NOTES != 0 { Some(Credit::default()) } else { None };
+        state.joined = Some(Joined { group: index, pid, state: State::JoinStarted });
+        Ok(Message::CpgJoin(Box::new(Membership { group: *group, pid, reason: REASON_JOIN })))
     }
 
     /// cpg_leave. Naming a group that the client has not joined gives `CS_ERR_NOT_EXIST`. corosync accepts that, and

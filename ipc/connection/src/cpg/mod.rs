@@ -43,8 +43,8 @@ fn leave_arguments(pid: u32, group: &GroupName) -> [u8; NAME_OFFSET + GROUP_NAME
     arguments
 }
 
-/// Repeats a join or leave while the daemon answers `CS_ERR_BUSY`, which means that the ring has not yet delivered the
-/// previous one. The daemon first waits for that delivery, so this happens only on a slow ring, or with release 0.7.0.
+/// Repeats a join or leave while the daemon answers `CS_ERR_BUSY`, which it does until the ring has delivered the
+/// previous join or leave.
 fn call_until_accepted(connection: &Connection, kind: u16, arguments: &[u8]) -> Result<(), Status> {
     let deadline = connection.channel.deadline();
     loop {
