@@ -134,6 +134,7 @@ impl TokenHold {
     }
 
     pub fn reconfigure(&mut self, env: &Env) {
+        self.leaves_by = self.leaves_by.min(env.now.after(env.config.hold));
         self.timer.hasten(env.now.after(env.config.hold));
     }
 
@@ -381,7 +382,8 @@ impl TokenHold {
     }
 
     /// The member at which the token may rest for more than a hop, unless this node has just asked it. If that member
-    /// still sends a whole pause later, the cancel may have been lost.
+    /// still sends a whole pause later, the cancel may have been lost. It may also be in a long visit on a slow link, so
+    /// the interval doubles with each cancel.
     #[inline]
     pub fn unasked_sender(&self, env: &Env) -> Option<NodeId> {
         if !env.features.all_evensong || self.held.is_some() {
@@ -392,11 +394,19 @@ impl TokenHold {
             return None;
         }
         if let Some(asked_at) = self.cancels.asked_at(sender) {
-            if self.senders.active_at().since(asked_at) <= longest_rest(self.base_rotation, env) {
+            let interval = longest_rest(self.base_rotation, env).max(asked_at.since(self.cancels.first_asked_at()));
+            if self.senders.active_at().since(asked_at) <= interval {
                 return None;
             }
         }
         Some(sender)
+    }
+
+    /// Whether the token is overdue, and this node can still not deliver all frames that were sent before it left. One
+    /// of them is then missing, or is a safe frame whose acknowledgement was lost. Both need the token.
+    #[inline]
+    pub fn delays_delivery(&self, deliverable: impl FnOnce() -> Seq, now: Instant) -> bool {
+        now > self.due_back && deliverable().is_before(self.idleness.seq())
     }
 
     /// Ends a rest of the token at `sender`.

@@ -409,7 +409,7 @@ impl<M> Ring<M> {
     }
 
     /// Another member has sent frames up to `seq`. If the token may be resting there, it is not late yet. This node
-    /// needs it for its own messages, and to request a frame that it misses.
+    /// needs it for its own messages, to request a frame that it misses, and for whatever else delays its deliveries.
     #[inline]
     fn on_newest_frame(&mut self, sender: NodeId, seq: Seq, outputs: &mut Outputs) {
         let may_rest_there = self.hold.on_frames(sender, seq, self.env.now);
@@ -420,6 +420,7 @@ impl<M> Ring<M> {
         if self.env.features.sender_hold {
             self.sender.postpone(hold::latest_return(self.policy.base_rotation(), &self.env));
             needs_token |= self.ordering.has_new_gap();
+            needs_token |= self.hold.delays_delivery(|| self.ordering.reach().deliverable, self.env.now);
         }
         if needs_token {
             self.end_rest_elsewhere(outputs);

@@ -134,7 +134,7 @@ impl<M> Visit<'_, M> {
         // The token waits behind a load, so its retransmit timeout must allow for a loaded rotation.
         if let Some(loaded) = if_loaded {
             let is_clean = loaded.lossless && !self.hold.is_idle();
-            self.sender.on_loaded_rotation(loaded.took, is_clean);
+            self.sender.on_loaded_rotation(loaded.took - arrival.rested, is_clean);
         }
     }
 

@@ -15,6 +15,8 @@ pub(super) struct Cancels {
     requested: Option<Instant>,
     /// The member to which this node has sent a cancel since its last visit, or `ALL`, and when.
     asked: Option<(NodeId, Instant)>,
+    /// When it sent the first of those cancels.
+    first_asked_at: Instant,
     /// Whether another member has sent a cancel since the token last left this node.
     wanted: bool,
 }
@@ -52,6 +54,11 @@ impl Cancels {
         Some(at)
     }
 
+    #[inline]
+    pub fn first_asked_at(&self) -> Instant {
+        self.first_asked_at
+    }
+
     /// Ends a hold. On a large ring, the cancel goes only to the `holder`. The other members need it only if the token
     /// is lost, to reset their retransmit backoff. [`Cancels::repeat`] sends it to them in that case.
     pub fn request(&mut self, holder: NodeId, ring: RingId, env: &Env, outputs: &mut Outputs) {
@@ -61,6 +68,9 @@ impl Cancels {
 
     /// Sends a cancel to one member or to `ALL`.
     pub fn ask(&mut self, to: NodeId, ring: RingId, env: &Env, outputs: &mut Outputs) {
+        if self.asked.is_none() {
+            self.first_asked_at = env.now;
+        }
         self.asked = Some((to, env.now));
         if to != env.me {
             send(outputs, to, Bytes::from(frame::hold_cancel(env.me, ring)));

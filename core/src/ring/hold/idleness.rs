@@ -25,6 +25,12 @@ impl Idleness {
         Idleness { seq, ..Idleness::default() }
     }
 
+    /// The highest sequence number when the token last left this node.
+    #[inline]
+    pub fn seq(&self) -> Seq {
+        self.seq
+    }
+
     pub fn count(&self) -> u32 {
         self.count
     }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::config::{TotemConfig, TotemOptions};
+use crate::wire::acknowledgement::is_acknowledgement;
 
 const STEP: Span = Span(DELAY.0 / 10);
 
@@ -109,6 +110,46 @@ fn a_node_repeats_a_lost_hold_cancel_while_a_slow_writer_keeps_the_token() {
             assert!(cluster.now.since(start) < Span::from_millis(10), "after {count} messages");
         }
     }
+}
+
+#[test]
+fn a_safe_message_without_acknowledgements_does_not_wait_for_a_slow_writers_whole_rest() {
+    let pause = Span::from_millis(2);
+    for (sender, count) in [1, 3].into_iter().flat_map(|sender| (0..40).map(move |count| (sender, count))) {
+        let mut cluster = ring(3);
+        write_serially(&mut cluster, 20 + count, pause);
+        cluster.mcast(sender, b"safe", Guarantee::Safe);
+        let (start, mut missing) = (cluster.now, vec![1, 2, 3]);
+        for step in 0.. {
+            missing.retain(|id| !cluster.take(*id).contains(&format!("{sender}:safe")));
+            if missing.is_empty() {
+                break;
+            }
+            if step % 40 == count {
+                cluster.mcast(2, b"next", Guarantee::Agreed);
+            }
+            cluster.wire.retain(|(_, _, frame)| !is_acknowledgement(frame));
+            cluster.run_for(DELAY / 2);
+            assert!(cluster.now.since(start) < Span::from_millis(10), "{missing:?}, from {sender}, after {count}");
+        }
+    }
+}
+
+#[test]
+fn a_rest_does_not_delay_the_retransmission_of_a_lost_token() {
+    let pause = Span::from_millis(2);
+    let mut cluster = ring(3);
+    write_serially(&mut cluster, 100, pause);
+    let has_token_left = |cluster: &mut Cluster| {
+        let before = cluster.sent;
+        write_serially(cluster, 1, pause);
+        cluster.sent - before > 1
+    };
+    while has_token_left(&mut cluster) {}
+    cluster.filtered = Some(FrameType::Token);
+    while !has_token_left(&mut cluster) {}
+    cluster.run(5);
+    assert!(tokens_resent(&cluster) > 0);
 }
 
 /// Without a rest at node 2, its answer would just miss the token, and an exchange would take two rotations.
