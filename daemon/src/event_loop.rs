@@ -478,9 +478,10 @@ impl<S: Environment> EventLoop<S> {
         self.outputs.iterations.start(Instant::now());
     }
 
-    /// Whether a client can send during a spin: flow control lets it, and it has a CPU to do so.
+    /// Whether a client can send during a spin: flow control lets it, it is not in a call, and it has a CPU. The
+    /// thread or process that must answer a call may need the loop's CPU too.
     fn may_client_send(&mut self) -> bool {
-        self.has_unblocked_client() && !self.neighbour.shares_cpu_with_client()
+        self.has_free_client() && !self.neighbour.shares_cpu_with_client()
     }
 
     /// Spins for the [`SpinTime`], or longer while wake-ups of clients are deferred. Returns true if there is work.

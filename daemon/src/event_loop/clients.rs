@@ -158,6 +158,14 @@ impl<S: Environment> EventLoop<S> {
         self.active.ids().any(|id| clients.get(id).is_some_and(|client| client.wait.is_none()))
     }
 
+    /// Whether an active client is neither blocked nor waiting for a reply.
+    pub(super) fn has_free_client(&mut self) -> bool {
+        let clients = &mut self.ipc.clients;
+        self.active
+            .ids()
+            .any(|id| clients.get(id).is_some_and(|client| client.wait.is_none() && !client.awaits_reply()))
+    }
+
     /// Handles a wake-up or a hang-up on a client's descriptor.
     pub(super) fn on_client_ready(&mut self, id: ClientId) {
         match self.ipc.clients.with(id, |client| Ok((client.connection.on_ready()?, client.connection.waker()))) {

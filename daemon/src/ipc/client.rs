@@ -102,6 +102,11 @@ impl Client {
         matches!(self.service, Service::Cpg | Service::Evs | Service::Saf)
     }
 
+    /// Whether it can send nothing until the daemon has answered its call, for example after a background task.
+    pub fn awaits_reply(&self) -> bool {
+        !self.sends_messages() && self.counters.requests > self.counters.responses
+    }
+
     /// Whether it has asked to leave its group or has closed its connection, even if the event loop has yet to notice.
     #[cold]
     pub(super) fn is_departing(&self) -> bool {
