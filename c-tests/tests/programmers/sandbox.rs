@@ -291,6 +291,18 @@ fn a_signal_that_the_caller_ignores_stays_ignored_in_the_sandbox_and_its_command
 }
 
 #[test]
+fn a_daemon_that_exits_before_it_is_ready_ends_the_start_even_if_the_caller_blocks_sigchld() {
+    let host = Host::new();
+    let daemon = host.0.path().join("sbin/evensongd");
+    Program::new("cp").arg("/bin/false").arg(daemon).run().expect_success();
+    // The sandbox's own timeout is longer than this one, so only the daemon's exit can end the wait.
+    let done = host.sandbox_with_signals("--block-signal=CHLD", "--nodes 1").timeout(TIMEOUT).run();
+    assert_eq!(done.code(), Some(1));
+    assert!(done.stderr.contains("Node 1 has exited"), "{}", done.stderr);
+    host.expect_nothing_left();
+}
+
+#[test]
 fn sigterm_ends_every_process_of_the_command_before_the_daemons() {
     let host = Host::new();
     // The servers are copies in the directory of `Host`, where `expect_nothing_left` finds them. The first is an orphan

@@ -5,7 +5,9 @@
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::net::{Ipv4Addr, UdpSocket};
+use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::{symlink, OpenOptionsExt};
+use std::os::unix::net::UnixDatagram;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -16,27 +18,35 @@ use evensong_command::complain;
 use evensong_core::map::DROP_FROM_KEY;
 use evensong_daemon::generated;
 use nix::sys::signal::{killpg, Signal};
+use nix::sys::socket::{recv, MsgFlags};
 use nix::unistd::Pid;
 
 use super::directory::Directory;
 use super::installation::Installation;
 use super::settings::{self, Setting};
 use super::signals::Signals;
-use super::{Setup, FIRST_NODE};
+use super::{Setup, BACK_OFF, FIRST_NODE};
 
 const KEY_BYTES: u64 = 256;
 /// How long a change may take beyond the timeouts of the daemons.
 const TIMEOUT: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(10);
 const LOG_LINES: usize = 10;
+const NO_ANSWER: &str = "does not answer";
 
 /// A running daemon. It leads a process group that also contains its sentinel.
 struct Process {
     child: Child,
+    /// The daemon's `NOTIFY_SOCKET`.
+    notifications: UnixDatagram,
     is_paused: bool,
 }
 
 impl Process {
+    /// Whether the daemon accepts clients. Its first notification says so, and stays in the socket.
+    fn is_ready(&self) -> bool {
+        recv(self.notifications.as_raw_fd(), &mut [0], MsgFlags::MSG_PEEK | MsgFlags::MSG_DONTWAIT).is_ok()
+    }
+
     fn signal(&self, signal: Signal) {
         // Signal the whole process group. The signal cannot hit another group, because the id is not reused before the
         // child is reaped.
@@ -161,19 +171,24 @@ impl<'a> Cluster<'a> {
 
     fn launch(&mut self, node: u32) -> Result<(), String> {
         let own = self.directory.node(node);
+        let socket = self.directory.notify_socket(node);
+        // Only a node that is restarted has an old socket.
+        let _ = fs::remove_file(&socket);
+        let notifications =
+            UnixDatagram::bind(&socket).map_err(|error| format!("Cannot listen on {}: {error}", socket.display()))?;
         let mut command = Command::new(&self.installation.daemon);
         command.args(["-f", "-c"]).arg(own.join("corosync.conf")).process_group(0);
         command
             .env(evensong_proto::RUN_DIR_ENV, &own)
             .env(evensong_proto::SANDBOX_ENV, self.directory.path())
-            .env_remove("NOTIFY_SOCKET")
+            .env("NOTIFY_SOCKET", &socket)
             .stdin(Stdio::null())
             .stdout(Stdio::null());
         super::end_with_sandbox(&mut command, Signal::SIGKILL);
         let log = File::options().create(true).append(true).open(own.join("log"));
         let child = log.and_then(|log| command.stderr(log).spawn());
         let child = child.map_err(|error| format!("Cannot start {}: {error}", self.installation.daemon.display()))?;
-        *self.slot(node)? = Some(Process { child, is_paused: false });
+        *self.slot(node)? = Some(Process { child, notifications, is_paused: false });
         Ok(())
     }
 
@@ -288,21 +303,43 @@ impl<'a> Cluster<'a> {
         let rings = Vec::from_iter([one, other].into_iter().filter(|ring: &Vec<u32>| !ring.is_empty()));
         let members = || rings.iter().flat_map(|ring| ring.iter().map(move |node| (*node, ring)));
         for (node, _) in members() {
+            self.await_ready(node, start)?;
             let cut_off = Value::Text(self.cut_off(node));
-            self.poll(node, "does not answer", start, |daemon| {
-                Map::configuration(daemon).and_then(|map| map.set(DROP_FROM_KEY, cut_off.clone())).ok()
+            self.call(node, NO_ANSWER, start, |daemon| {
+                Map::configuration(daemon)?.set(DROP_FROM_KEY, cut_off.clone())
             })?;
         }
         for (node, ring) in members() {
-            let mut watch = None;
-            self.poll(node, &format!("has no ring of {}", name_nodes(ring)), start, |daemon| {
-                watch = watch.take().or_else(|| daemon.watch_quorum().ok());
-                let watch = watch.as_mut()?;
-                let mut verdicts = std::iter::from_fn(|| watch.recv_timeout(POLL).ok().flatten());
-                verdicts.find(|quorum| quorum.ring.nodes == *ring).map(drop)
-            })?;
+            self.await_ring(node, ring, start)?;
         }
         Ok(rings)
+    }
+
+    fn await_ready(&mut self, node: u32, start: Instant) -> Result<(), String> {
+        let signals = self.signals.clone();
+        while !self.process(node).is_ok_and(|process| process.is_ready()) {
+            let time_left = self.time_left(node, NO_ANSWER, start)?;
+            if let Ok(process) = self.process(node) {
+                signals.wait(Some(process.notifications.as_fd()), time_left);
+            }
+        }
+        Ok(())
+    }
+
+    fn await_ring(&mut self, node: u32, ring: &[u32], start: Instant) -> Result<(), String> {
+        let timeout_text = format!("has no ring of {}", name_nodes(ring));
+        let mut watch = self.call(node, &timeout_text, start, Daemon::watch_quorum)?;
+        loop {
+            let events = match watch.try_recv() {
+                Ok(Some(quorum)) if quorum.ring.nodes == ring => return Ok(()),
+                Ok(Some(_)) => continue,
+                Ok(None) => Some(watch.as_fd()),
+                // The daemon is exiting. Its connection stays readable, so only SIGCHLD may end the wait.
+                Err(_) => None,
+            };
+            let time_left = self.time_left(node, &timeout_text, start)?;
+            self.signals.wait(events, time_left);
+        }
     }
 
     /// The addresses from which a node must drop packets: those on the other side of the split, and those of paused
@@ -318,31 +355,35 @@ impl<'a> Cluster<'a> {
         addresses.join(" ")
     }
 
-    /// Repeats an attempt on a node's daemon until it succeeds. Fails if the sandbox is interrupted, the daemon exits,
-    /// or the timeout has passed since `start`. `timeout_text` is the error text for the last case.
-    fn poll(
+    /// Calls a node's daemon. The call is repeated if it fails, as it does while the daemon is frozen.
+    fn call<T>(
         &mut self,
         node: u32,
         timeout_text: &str,
         start: Instant,
-        mut attempt: impl FnMut(&Daemon) -> Option<()>,
-    ) -> Result<(), String> {
+        attempt: impl Fn(&Daemon) -> evensong_client::Result<T>,
+    ) -> Result<T, String> {
         let daemon = Daemon::at(self.directory.node(node));
         loop {
-            let began = Instant::now();
-            if attempt(&daemon).is_some() {
-                return Ok(());
+            if let Ok(answer) = attempt(&daemon) {
+                return Ok(answer);
             }
-            if self.signals.stop().is_some() {
-                return Err("Interrupted".to_owned());
-            } else if self.process(node).is_err() {
-                return Err(self.failure(node, "has exited"));
-            } else if start.elapsed() > self.timeout {
-                return Err(self.failure(node, &format!("{timeout_text} after {} s", self.timeout.as_secs())));
-            }
-            // An attempt that has waited for an event is repeated at once, because a sleep would delay that event.
-            std::thread::sleep(POLL.saturating_sub(began.elapsed()));
+            self.time_left(node, timeout_text, start)?;
+            self.signals.wait(None, BACK_OFF);
         }
+    }
+
+    /// How much longer a wait for a node may take. Fails if the sandbox is interrupted, the daemon has exited, or the
+    /// timeout has passed since `start`. `timeout_text` is the error text for the last case.
+    fn time_left(&mut self, node: u32, timeout_text: &str, start: Instant) -> Result<Duration, String> {
+        if self.signals.stop().is_some() {
+            return Err("Interrupted".to_owned());
+        }
+        if self.process(node).is_err() {
+            return Err(self.failure(node, "has exited"));
+        }
+        let time_left = self.timeout.checked_sub(start.elapsed());
+        time_left.ok_or_else(|| self.failure(node, &format!("{timeout_text} after {} s", self.timeout.as_secs())))
     }
 
     fn failure(&self, node: u32, what: &str) -> String {

@@ -36,6 +36,11 @@ impl Directory {
         self.0.join("control")
     }
 
+    /// The `NOTIFY_SOCKET` of a node's daemon. Its path is no longer than that of the control socket, so it fits too.
+    pub fn notify_socket(&self, node: u32) -> PathBuf {
+        self.0.join(format!("ready{node}"))
+    }
+
     /// A node's run directory, which also has its configuration, state and log.
     pub fn node(&self, node: u32) -> PathBuf {
         self.0.join(node.to_string())

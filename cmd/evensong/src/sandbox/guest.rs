@@ -16,7 +16,7 @@ use nix::sys::wait::{waitpid, WaitPidFlag};
 use nix::unistd::{getpgid, getpgrp, getpid, Pid};
 
 use super::signals::Signals;
-use super::{end_with_sandbox, not_run, POLL, SIGNALLED};
+use super::{end_with_sandbox, not_run, SIGNALLED};
 
 /// How long the command's processes get to end after each signal. CI runners and container engines wait 7 to 10 s
 /// between their own SIGTERM and SIGKILL.
@@ -93,16 +93,18 @@ impl Guest {
     }
 
     /// Waits up to `GRACE` until no process of the command is left. Meanwhile it repeats `signal`, so that new
-    /// processes get it too.
+    /// processes get it too. The sandbox adopts the orphans, so the last process to end is its child, and causes a
+    /// SIGCHLD.
     fn wait_for_all(&mut self, signal: Option<Signal>, helpers: &[u32]) {
         let start = Instant::now();
         loop {
             let processes = self.reap_and_list(helpers);
-            if processes.is_empty() || start.elapsed() > GRACE {
+            let time_left = GRACE.saturating_sub(start.elapsed());
+            if processes.is_empty() || time_left.is_zero() {
                 return;
             }
             processes.into_iter().for_each(|process| _ = kill(process, signal));
-            std::thread::sleep(POLL);
+            self.signals.wait(None, time_left);
         }
     }
 

@@ -40,7 +40,8 @@ use self::signals::Signals;
 /// The node of the sandbox's command. In an isolated sandbox it also serves all clients with the libraries of openais
 /// or corosync, because their socket names exist only once in the network that the nodes share.
 const FIRST_NODE: u32 = 1;
-const POLL: Duration = Duration::from_millis(10);
+/// The pause after a call has failed, for example for lack of descriptors. No event says when it may succeed.
+const BACK_OFF: Duration = Duration::from_millis(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_MAX: u64 = 1024;
 /// A shell reports death by a signal as this number plus the signal number.
@@ -195,9 +196,9 @@ fn serve(Options { setup, command, .. }: &Options) -> Result<u8, String> {
             }
             Ok(_) => {}
             // No event announces a daemon on the host, so the wait has a limit.
-            Err(error) if error.kind() == ErrorKind::WouldBlock => signals.wait(listener.as_fd(), host::INTERVAL),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => signals.wait(Some(listener.as_fd()), host::INTERVAL),
             // The request is still pending, for example for lack of descriptors, and would end a wait at once.
-            Err(_) => std::thread::sleep(POLL),
+            Err(_) => std::thread::sleep(BACK_OFF),
         }
     };
     // A command that makes a request while it shuts down must get an error instead of waiting for the answer.

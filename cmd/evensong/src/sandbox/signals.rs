@@ -10,7 +10,7 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
-use nix::sys::signal::Signal;
+use nix::sys::signal::{SigSet, Signal};
 use signal_hook::flag;
 use signal_hook::low_level::pipe;
 
@@ -59,12 +59,17 @@ impl Signals {
         // An ignored SIGCHLD cannot stay, because the kernel would then discard the command's exit status.
         flag::register(Signal::SIGCHLD as i32, Arc::clone(&signals.child_exit))?;
         wake_on(Signal::SIGCHLD)?;
+        // The waits for a process depend on this signal, so it must not stay blocked either.
+        SigSet::from(Signal::SIGCHLD).thread_unblock()?;
         Ok(signals)
     }
 
     /// Waits until a signal has arrived since the last wait, `other` is readable, or `timeout` has passed.
-    pub fn wait(&self, other: BorrowedFd<'_>, timeout: Duration) {
-        let mut descriptors = [self.wakeup.as_fd(), other].map(|it| PollFd::new(it, PollFlags::POLLIN));
+    pub fn wait(&self, other: Option<BorrowedFd<'_>>, timeout: Duration) {
+        let mut descriptors = vec![PollFd::new(self.wakeup.as_fd(), PollFlags::POLLIN)];
+        if let Some(other) = other {
+            descriptors.push(PollFd::new(other, PollFlags::POLLIN));
+        }
         // A signal may interrupt the call, which ends the wait as it should.
         let _interrupted = poll(&mut descriptors, PollTimeout::try_from(timeout).unwrap_or(PollTimeout::MAX));
         // Bytes that do not fit end the next wait early, which is harmless.
