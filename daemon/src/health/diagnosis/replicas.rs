@@ -7,6 +7,9 @@ use super::{Cluster, Problem};
 use crate::health::replicas::Replica;
 use crate::health::summary::Kind;
 
+/// The library words its texts for the program's own log too, so some refer to the command that shows them here.
+const REFERRAL: &str = ": check `evensong status`";
+
 /// One problem for each replica that a member names, and one for the further replicas of a member.
 pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
@@ -30,6 +33,7 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
 fn conditions(replica: &Replica) -> String {
     let mut clauses = Vec::new();
     for (name, text) in &replica.conditions {
+        let text = text.replace(REFERRAL, "");
         match name.as_str() {
             WAITING => clauses.insert(0, format!("waits for {text}")),
             RETRYING => clauses.push(format!("keeps retrying after this error: {text}")),
@@ -54,5 +58,11 @@ mod tests {
         let replica = Replica { conditions: texts.collect(), ..Replica::default() };
         let expected = "waits for quorum; it reports age: old; it keeps retrying after this error: disk full";
         assert_eq!(conditions(&replica), expected);
+    }
+
+    #[test]
+    fn the_status_does_not_refer_to_itself() {
+        let texts = [(WAITING.to_owned(), "quorum: check `evensong status`".to_owned())];
+        assert_eq!(conditions(&Replica { conditions: texts.into(), ..Replica::default() }), "waits for quorum");
     }
 }
