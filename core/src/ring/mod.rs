@@ -1,8 +1,27 @@
 //! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers
-//! and rules of corosync 3.1. `docs/reference/QUIRKS.md` lists the differences from both.
+//! and rules of corosync 3.1. `docs/reference/QUIRKS.md` lists the differences from corosync.
 //!
-//! [`Ring`] only routes events between its parts, which `docs/internals/ARCHITECTURE.md` lists. This file routes
-//! frames, timers and messages, and `visit` routes the regular token. A *visit* is one stay of the token at a node.
+//! Evensong follows corosync where that departs from the paper. Consensus compares the lists in the joins, without a
+//! separate vote. In recovery, any member that has a frame may retransmit it. The paper's *obligation set*, the senders
+//! whose messages are still delivered after a gap, is simply the members from the same old ring.
+//!
+//! [`Ring`] only routes events between its parts:
+//!
+//! | part | decides |
+//! |---|---|
+//! | `Membership` | which ring to form, and when that is safe; the other parts follow its `Transition` |
+//! | `FailureDetector` | when the ring has failed, and why |
+//! | `Ordering` | which sequence number a frame gets, which frames to retransmit, and when to deliver them |
+//! | `Outbox` | which queued messages may leave; client messages wait while the services synchronize |
+//! | `SendPolicy` | how many queued frames a visit sends, with the help of a congestion `Controller` |
+//! | `Deferral` | whether an arriving token waits before its visit, to slow the ring down |
+//! | `TokenHold` | whether the token stays at this node after its visit |
+//! | `TokenSender` | when the token is retransmitted |
+//!
+//! A timer belongs to the part that decides what its expiry means. A new part with a timer must appear in both
+//! `Ring::next_deadline` and `Ring::on_timer`.
+//!
+//! This file routes frames, timers and messages, and `visit` the token. A *visit* is one stay of the token at a node.
 //! `hold` explains when the token is held or resting, `deferral` when it is throttled, and `send_policy` explains light
 //! and heavy senders. `visit` defines the terms of ordering, such as *aru* and *stable*.
 //!

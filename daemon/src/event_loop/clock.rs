@@ -14,7 +14,8 @@ use crate::ipc::Now;
 use crate::log;
 use crate::sys::clock::time_since_boot;
 
-/// `CLOCK_BOOTTIME` since the loop's start.
+/// `CLOCK_BOOTTIME` since the loop's start. That clock keeps counting while the host is suspended, as the other
+/// members' timeouts for this node do.
 ///
 /// An epoll timeout stops running while the host is suspended. A `CLOCK_BOOTTIME` timer would keep running, but cost a
 /// system call each time that the loop sleeps. Instead, this clock has a descriptor that becomes readable when the host
