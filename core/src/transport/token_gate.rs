@@ -12,6 +12,9 @@
 //! The sockets are queried only if the token's aru shows that a member lacks a frame which the token should have
 //! followed. So a network that keeps the order pays no system call, and never waits for a network card that is slow to
 //! report the frames that it has sent.
+//!
+//! The gate sees only the queues of this host. Frames that wait in a router or a hypervisor, and those of a corosync
+//! node, can still be retransmitted needlessly.
 
 #[cfg(test)]
 mod tests;
