@@ -1,4 +1,7 @@
 //! Repeats lab tests that were written for udp and udpu, with encrypted knet as the transport.
+//!
+//! To do so by hand, set `EVENSONG_LAB_KNET=1`. Also pass `--skip over_knet`, because the tests with that name set the
+//! variable themselves.
 
 use std::time::Duration;
 

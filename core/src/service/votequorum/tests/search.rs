@@ -1,11 +1,18 @@
 //! An exhaustive breadth-first search over the states of the real votequorum service. It checks that the members of a
 //! ring agree on quorum, and that two rings are quorate only under a documented exception.
-//! docs/internals/TESTING.md#the-quorum-search describes the model and its limits.
+//! It also checks that a majority gets quorum without `wait_for_all`, that a quorate ring never loses quorum by gaining
+//! members, and that the stored memory holds back no ring that the memory of a running node would let through.
+//!
+//! The steps are new rings, interrupted synchronizations, restarts, reloads and operator commands. A node restarts with
+//! its stored memory, without the last write as after a power cut, or without any memory.
 //!
 //! A step, such as forming a ring, changes only a subset of the nodes, and the others stay in their old ring. The sides
 //! of a partition thus move in separate steps, and the search covers every order of those steps. A step's result
 //! depends only on the nodes in its subset, so the search caches it, and stores each distinct node state only once.
 //! Node states are identified by a 64-bit hash, so a collision would hide a state from the search.
+//!
+//! The search has two gaps. Its members always report in the order of their ids, whereas the simulator varies that
+//! order. And it has no mixed rings, which `c-tests/tests/quorum` runs with real corosync.
 
 #![allow(clippy::disallowed_types, reason = "the hash tables are never iterated")]
 

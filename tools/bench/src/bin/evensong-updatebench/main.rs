@@ -2,6 +2,20 @@
 //! etcd, transfers a state, or floods a group.
 //!
 //! `tools/bench/c/updates.h` has the same loop for the C library and for libraft.
+//!
+//! To profile single updates, run this client in a sandbox, which needs no root. Without `--directory`, the state is
+//! in memory.
+//!
+//! ```text
+//! cargo build --release -p evensong-bench --bin evensong-updatebench
+//! target/stage/usr/bin/evensong sandbox -- sh -c '
+//!     client=target/release/evensong-updatebench data=$(mktemp -d -p target)
+//!     for node in 2 3; do
+//!         target/stage/usr/bin/evensong sandbox run $node $client hold demo --directory $data/$node &
+//!     done
+//!     $client replica demo --directory $data/1 --outstanding 1 --seconds 10
+//!     rm -r $data'
+//! ```
 
 mod etcd;
 mod flood;
