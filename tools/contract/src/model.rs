@@ -5,6 +5,8 @@
 //! the same node or link, and another one may begin only when the ring has been settled for *F* + 2 s. Meanwhile some
 //! nodes may be off, and an operator may reload, or start, stop or restart one node. The paths that work must be fast
 //! and wide enough. [`place`] decides from the schedule alone, so no behaviour of a daemon can move a run outside.
+//! It does not ask the daemons when their ring has settled, but assumes that they take as long as the measured bounds
+//! allow.
 
 use std::fmt;
 use std::time::Duration;

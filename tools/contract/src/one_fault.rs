@@ -3,6 +3,9 @@
 //! A fault is *alone* if the ring has been settled for *F* + 2 s before it, and nothing else happens until it has ended.
 //! A daemon cannot know what comes later, so the promises hold up to the first step that breaks this rule. The rest of
 //! the schedule is only measured, as far as it is inside the wider [`model`](crate::model).
+//!
+//! The checks are stricter than the promise in one point: a schedule's first fault counts as alone, although its ring
+//! has formed only a second or two earlier.
 
 use std::time::Duration;
 
