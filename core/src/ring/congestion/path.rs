@@ -5,6 +5,9 @@
 //! because a slow rotation under load can mean either a longer path or a slower link. If the load never pauses, the
 //! members therefore *probe*: for a few rotations, each sends only one frame per visit. They all derive these rotations
 //! from the token's hop count, so they need no message to agree on them.
+//!
+//! Two other estimates of the rotation time serve other needs. `token_sender` follows the current duration, load
+//! included, to know when a token is lost. `node::meter` computes the average that corosync's statistics define.
 
 use super::{scale, Rotation, DELAY_TARGET, FALLBACK_RATE, LONG_PATH};
 use crate::time::Span;
