@@ -3,6 +3,10 @@
 //! The protocol decides what is written, and hands it over as a batch for the log or as a job (see `model::work`).
 //! `docs/internals/REPLICATION.md` has the argument why no acknowledged update is lost, and `docs/reference/FORMATS.md`
 //! lists the files. Their formats are permanent.
+//!
+//! For that reason the log uses no storage crate, whose format would follow that crate's releases. The log must also
+//! tell a torn end from damage, where a storage engine rolls back to its last valid commit, and it must run on the
+//! simulation's disk. We know no crate that offers all three.
 
 mod archive;
 mod aside;
