@@ -6,6 +6,9 @@
 //!
 //! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
 //! and output pointers are writable. NULL in place of a required pointer gives `CS_ERR_INVALID_PARAM`.
+//!
+//! Calls validate names first, then the handle, then other arguments. As in corosync, unknown model flags are checked
+//! only after connecting.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are at the top of this file")]
