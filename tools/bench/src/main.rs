@@ -39,6 +39,7 @@ mod sandbox;
 mod scale;
 mod screen;
 mod section;
+mod selection;
 mod session;
 mod setups;
 mod shaped;
@@ -100,7 +101,8 @@ struct Cli {
     /// Up to five long runs of each test, with all cases: about three hours
     #[arg(long)]
     full: bool,
-    /// Measure the documented cases in about two hours, and update the published results and their pages
+    /// Measure the published cases in over two hours, and update their results and pages; with --only, replace just
+    /// those sections
     #[arg(long, conflicts_with_all = ["quick", "output"])]
     publish: bool,
     /// Answer four questions from developers' mailing lists instead, without root and in two minutes
@@ -474,5 +476,17 @@ mod tests {
         assert_eq!(["x", "x --publish"].map(parse), [(1, 0.3, true), (5, 2.0, false)]);
         assert_eq!(["x --quick", "x --full --quick"].map(parse), [(1, 0.05, true); 2]);
         assert_eq!(["x --full", "x --quick --full"].map(parse), [(5, 3.0, false); 2]);
+    }
+
+    #[test]
+    fn publishing_some_sections_keeps_the_others() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let rows = vec![report::Row::new("lat", "poll p50", "us", "corosync")];
+        output::save(&Report { machine: machine(), rows, ..Report::default() }, directory.path()).expect("saved");
+        let kept_rows = |line: &str| {
+            let report = open_report(&Cli::parse_from(line.split(' ')), &directory.path().join(output::JSON));
+            report.expect("a report").rows.len()
+        };
+        assert_eq!(["x --publish --only zc", "x --publish"].map(kept_rows), [1, 0]);
     }
 }

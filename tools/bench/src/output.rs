@@ -3,7 +3,7 @@
 //! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is one of these:
 //!
 //! - the name of a table in [`summary`];
-//! - `results-KEY`, for the other rows of the section KEY, with its method, commit and machine;
+//! - `results-KEY`, for the other selected rows of the section KEY, with its method, commit and machine;
 //! - `other-results`, for the sections that are published only on request;
 //! - `experiments`, which shows a report of its own;
 //! - the key of a section, for its plot.

@@ -1,11 +1,10 @@
-//! The tables of the reference page: every published result that the short tables of [`summary`] leave out.
+//! The tables of the reference page: the rows of [`selection`] that the short tables of [`summary`] leave out.
 
-use crate::advantage;
 use crate::plot::distinct;
 use crate::report::{Record, Report, Row};
 use crate::section::{Level, Section};
-use crate::summary;
 use crate::table::{self, label, value_with_range, LIMIT};
+use crate::{advantage, selection, summary};
 
 /// The rows with these references reuse evensong's runs from a row that compares with corosync. Their tables have no
 /// column for evensong, so that each result stands once.
@@ -19,7 +18,6 @@ const WORDS: &[(&str, &str, &str)] = &[
     ("setups", "share in the worst run", "share of the link in the worst run"),
     ("everyday", "floods afterwards", "floods after all nodes have flooded"),
     ("chat", ", beside TCP", ""),
-    ("chat", "boost 2 beside 0", "boost 2"),
     ("copy", "evsbench, evensong", "evsbench, evensong's own routine"),
     ("lat", "poll ", "waiting in poll(), "),
     ("lat", "spin ", "spinning, "),
@@ -27,7 +25,6 @@ const WORDS: &[(&str, &str, &str)] = &[
     ("network", "own node / another node", "with the flood on its own node, divided by that with the flood on another"),
     ("crate", "one node,", "flood on one node,"),
     ("crate", "three nodes,", "flood on three nodes,"),
-    ("crate", " beside a safe message", ""),
     ("replica", ", beside ", ", compared with "),
     ("replica", "64 outstanding", "64 outstanding updates"),
     ("failover", "defaults: idle, ", "defaults: idle ring, "),
@@ -62,9 +59,7 @@ pub fn mark(row: &Row) -> &'static str {
 }
 
 fn is_shown(row: &Row) -> bool {
-    // The row of the worst size is a copy of the row of that size.
-    let is_copy = row.name.ends_with("worst size");
-    !row.plot_only && !is_copy && !summary::is_documented(row)
+    !row.plot_only && selection::includes(row) && !summary::is_documented(row)
 }
 
 /// The commit and the machine of a section.

@@ -50,7 +50,7 @@ const README: &[Line] = &[
     EVERYDAY[3],
 ];
 
-/// Only the table that ends a run has these lines. In the manual, their rows are on the reference page.
+/// Only the table that ends a run has these lines.
 const SCREEN_ONLY: &[Line] = &[
     (
         "Share of a 1 Gbit/s link, 1400 B",
