@@ -16,9 +16,9 @@ The current headers are installed in `corosync` and `openais`, and those of each
 ";
 
 const ABSENT: &str = "
-Not provided: the daemon's internal headers (`engine`, `lcr`, `totem` and `service`, `aispoll.h`, the `totem*.h` of
-2005 and `cs_config.h`).
-`corosync/coroipcs.h` lets sources that include it compile, but no library implements its functions.
+Evensong does not provide the daemon's internal headers (`engine`, `lcr`, `totem` and `service`, `aispoll.h`, the
+`totem*.h` of 2005 and `cs_config.h`). `corosync/coroipcs.h` lets sources that include it compile, but no library
+implements its functions.
 ";
 
 /// Returns the section as Markdown.

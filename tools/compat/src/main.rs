@@ -1,5 +1,5 @@
-//! Generates `docs/reference/COMPAT.md`. The page lists the functions of upstream's client libraries, says for each
-//! whether evensong implements it, and lists the headers.
+//! Generates `docs/reference/COMPAT.md`. The page lists upstream's client libraries, their functions that evensong does
+//! not implement, and the headers.
 //!
 //! `ffi/abi/upstream.tsv` lists upstream's exports. `ffi/abi/libraries.tsv` and each library's `.versions` file list
 //! evensong's. In a `.versions` file, a stub has a comment after its name:
@@ -8,8 +8,7 @@
 //! corosync_cfg_crypto_set;  # returns `CS_ERR_INVALID_PARAM`: this call cannot change the cipher
 //! ```
 //!
-//! A comment that starts with "no effect" marks a function that succeeds without doing anything. Any other comment
-//! marks one that always fails.
+//! The page shows that comment, which says how the function fails, or that it has no effect.
 //!
 //! Without arguments, the tool writes the page. With `--check`, it writes nothing and fails if the committed page is
 //! out of date; a test makes the same check.
@@ -56,8 +55,7 @@ mod tests {
     #[test]
     fn stubs_do_not_count_as_implemented() {
         let page = page::text(&table::read(&root()).expect("the symbol lists"));
-        for (library, counts) in [("libcoroipcc.so.4", "| 0 of 12 | 0 | 12 |"), ("libcfg.so.6", "| 11 of 12 | 1 | 0 |")]
-        {
+        for (library, counts) in [("libcoroipcc.so.4", "| 0 of 12 |"), ("libcfg.so.6", "| 11 of 12 |")] {
             let row = page.lines().find(|row| row.starts_with(&format!("| `{library}`"))).expect("a summary row");
             assert!(row.ends_with(counts), "{row}");
         }

@@ -9,10 +9,9 @@ use std::path::Path;
 pub enum State {
     /// Implemented.
     Works,
-    /// Succeeds without doing anything. The text is its comment in the `.versions` file.
-    NoEffect(String),
-    /// Exported so that programs load, but always fails. The text is its comment in the `.versions` file.
-    Refuses(String),
+    /// Exported so that programs load, but always fails or has no effect. The text is its comment in the `.versions`
+    /// file.
+    Stub(String),
     /// Not exported.
     Missing,
 }
@@ -73,8 +72,7 @@ fn served(text: &str) -> impl Iterator<Item = (String, State)> + '_ {
         let note = note.split_once('#').map(|(_, note)| note.trim().to_owned());
         let state = match note {
             None => State::Works,
-            Some(note) if note.starts_with("no effect") => State::NoEffect(note),
-            Some(note) => State::Refuses(note),
+            Some(note) => State::Stub(note),
         };
         is_name.then(|| (name.to_owned(), state))
     })
@@ -125,7 +123,7 @@ mod tests {
     fn comments_in_a_versions_file_become_states() {
         let text = "# head; of the file\nX_1.0 {\n  a;\n  b;  # answers 19: gone\n};\n";
         let states: Vec<_> = served(text).collect();
-        let noted = State::Refuses("answers 19: gone".to_owned());
+        let noted = State::Stub("answers 19: gone".to_owned());
         assert_eq!(states, [("a".to_owned(), State::Works), ("b".to_owned(), noted)]);
     }
 
