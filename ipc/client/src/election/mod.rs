@@ -36,26 +36,10 @@ use crate::{Daemon, Replica, ReplicaId, Result, Stamp, Status};
 /// It leads while the latest campaign has returned a [`Leader`] with `is_me`. After an error it does not know, and must
 /// not act as the leader.
 ///
-/// # When a leader is replaced
-///
-/// | the leader | its successor is elected |
-/// |---|---|
-/// | resigns or exits | within 0.5 s |
-/// | loses its daemon in a crash | within 0.5 s with fast membership, and otherwise as in the next row |
-/// | is cut off, or its host fails | when the ring has removed its node |
-/// | does not campaign, as when its thread hangs | when its [lease](ElectionOptions::lease) ends: 10 s by default |
-/// | is stopped as a process, as by `SIGSTOP` | within its lease and 3 s: 13 s by default |
-///
-/// An election needs candidates on more than half of the nodes, like any [`Replica`]. A stopped process does not count,
-/// so a cluster of two nodes cannot replace one.
-///
-/// # Fencing
-///
-/// A deposed leader learns of that from its next campaign. Until then, **two processes can believe that they lead**,
-/// even within the lease. The one that was elected later has the greater [`Leader::token`]. So a leader passes its
-/// token with each request to a shared resource, and the resource refuses any token below the greatest that it has
-/// seen. Tokens can fall only after a [`Loss`](crate::Loss) has been reported. With a
-/// [directory](ElectionOptions::directory), they keep growing through any restarts.
+/// An election needs candidates on more than half of the nodes, like any [`Replica`]. A deposed leader learns of that
+/// only from its next campaign, so **two processes can believe that they lead**, and a shared resource must check
+/// [`Leader::token`]. `docs/programming/REPLICATED-STATE.md` in evensong's documentation has the rules for that token,
+/// and says how soon a leader is replaced.
 #[derive(Debug)]
 pub struct Election {
     replica: Replica<Office>,

@@ -69,27 +69,13 @@ use crate::{Loss, Remark, Stamp, State};
 ///
 /// # Guarantee
 ///
-/// The *nodes* are those of the nodelist, or else of the `member` list. With neither list, `quorum.expected_votes` is
-/// taken as their number. Each node counts once, whatever its votes, and a quorum device does not count. So a cluster
-/// of two needs both nodes.
+/// An update **succeeds** once replicas on more than half of the nodes hold it: synced to their directories, or else in
+/// memory. It **survives while fewer than half of the nodes have lost their state.** Successful updates and
+/// [`Replica::read`] are linearizable. After [`Error::UnknownOutcome`], an update takes effect once or never. After any
+/// other error, it never does. Each node counts once, whatever its votes, so a cluster of two needs both nodes.
 ///
-/// - An update **succeeds** once replicas on more than half of the nodes hold it: synced to their directories, or else
-///   in memory. Successful updates and [`Replica::read`] are linearizable, and one replica's updates keep their order.
-/// - A successful update **survives while fewer than half of the nodes have lost their state** or are unreachable. With
-///   a directory, a node loses its state only if that directory is deleted or damaged. Without one, it does so when its
-///   last replica ends. It has its state back when a new replica is ready.
-/// - After [`Error::UnknownOutcome`], the update takes effect once or never. After any other error, it never does.
-/// - A partition without quorum, or with replicas on at most half of the nodes, returns [`Error::Unavailable`] and
-///   keeps its state. After a merge it adopts the state of the side that went on.
-/// - A majority also waits while an absent node may have updates that the majority lacks. That is the case if fewer
-///   than half of the nodes have a replica that kept its state, and fewer than half have a freshly started one.
-///   (With more freshly started replicas, the guarantee has ended; see below.) [`Wait::AbsentNodes`] names the absent
-///   nodes, and [`Replica::stop_waiting`] ends the wait.
-/// - Replicas that are stopped or hang on a minority of the nodes hold up the others for about a second at each change
-///   of the group. The daemon disconnects a replica that falls 160 MiB behind and then reads nothing for
-///   `evensong.replica_timeout_ms`, a second by default.
-/// - If the sender of a snapshot makes no progress, another member that has the state is asked too: after 2 s if
-///   updates cannot go on without that sender, and otherwise after 15 s.
+/// `docs/programming/REPLICATED-STATE.md` in evensong's documentation has the exact guarantee and its exceptions. It
+/// also has the rules for each [`Loss`], for directories, for restarts and for changes of the nodes.
 ///
 /// # With a directory
 ///
@@ -105,113 +91,32 @@ use crate::{Loss, Remark, Stamp, State};
 /// - A replica writes a snapshot when its log has outgrown half of the previous one and 8 MiB. Its own calls wait until
 ///   the state has written the snapshot, but not for its sync. The other replicas' updates go on if they have a
 ///   majority without this one, or if the state [writes its snapshot in parts](State::write_snapshot).
-/// - Allow for 2.75 times the size of the state on the disk, plus 32 MiB and the updates that arrive while a snapshot
-///   is written. A replica needs up to 3.5 times the state while a received snapshot replaces its own.
 /// - An update waits for the disks of a majority only. A replica whose disk falls far behind slows the senders down,
 ///   and is disconnected if its disk then takes longer than `evensong.replica_timeout_ms` for 16 MiB.
-/// - The first start needs a replica on every node, because empty directories look the same as lost ones.
 ///
-/// | the directory | what happens |
+/// The library prints nothing, so a program should log these reports:
+///
+/// | the directory | is reported as |
 /// |---|---|
-/// | has a log whose last write was torn by a crash | That write, which was never acknowledged, is cut off. |
-/// | is missing or empty | [`Status::directory`] says so, and the replica gets the state from the others. |
-/// | is damaged | As in the previous row. [`Status::damage`] names the subdirectory `damaged-N`, which has the files. |
-/// | is damaged in a part of the log that its snapshot covers | The damage is ignored. |
-/// | is damaged on all nodes | The group does not start empty. [`Wait::SetAside`] says how to go on. |
-/// | is in use or unreadable, or has a newer format | The join fails with [`Error::Directory`]. |
-/// | belongs to another group or node | Likewise. If the node's id has changed, the error has the `nodeid` to set. |
-/// | fails a write or a sync of the log, as on a full disk | The replica stops with [`Error::Storage`]. |
-/// | is deleted or moved while it is in use | Likewise, after about a second. |
-/// | fails a snapshot, a transfer or a removal | The replica goes on, and shows that in [`Status::retrying`]. |
-///
-/// The replica never deletes the subdirectories `damaged-N` and `overruled-STAMP`, because they may have the last copy
-/// of an update. A directory keeps at most three, which need further space. A replica that needs a fourth fails, and
-/// asks you to move one out. If the state panics at an update, [`Remark::PanickedAt`] has its stamp. Keep the
-/// directories, and correct the program, which then applies that update and all others.
-///
-/// To start a whole group from a backup, rename all its directories, and give one replica the data as an
-/// [initial state that counts](ReplicaOptions::initial_state_counts).
-///
-/// **To move a group to directories,** upgrade the daemons, and then make a [rolling restart](#rolling-restart) with
-/// the option. The move is complete when a ready replica reports [`Status::is_durable`] without
-/// [`Remark::Unprotected`]. Until then, the group has only the guarantee of memory.
-///
-/// # Mistakes with directories
-///
-/// A group is *protected* once every node has had one replica, with a directory and of a release after 0.7.0, at the
-/// same time. A new group is protected from its start if all its replicas are such. Until then, [`Status::remarks`] has
-/// [`Remark::Unprotected`], and each of these mistakes can lose updates without notice.
-///
-/// - **A directory of another cluster** never replaces the history on a majority of the nodes. Its replica stops with
-///   [`Error::Foreign`], and keeps its files. Rename the directory to let it follow the group. The same happens to a
-///   node that has made updates alone, with a shortened nodelist. If no history has a majority, the group waits with
-///   [`Wait::Lineages`]. Beside empty directories only, a foreign one cannot be recognized, and is adopted. The name of
-///   the cluster plays no part.
-/// - **An earlier copy** is a backup, a reverted virtual machine, or a volume that was not mounted at the previous
-///   start. Its replica counts like one with an empty directory until it has caught up, and has [`Remark::Outdated`].
-///   This works only while a replica is present that has seen the node get further.
-/// - **Otherwise a majority can go on from that copy,** without a report and with stamps that were used before. When a
-///   replica with the lost updates returns, it reports [`Loss::Discards`], and keeps its files in the subdirectory
-///   `overruled-STAMP`. A copy of that opens as the same node's directory in a separate cluster. If no such replica
-///   returns, nobody can know of the loss. So while other nodes have the state, repair a node by renaming its
-///   directory, and not from a backup.
-/// - **A member without a directory** follows the state and submits updates, but does not count for a majority. Neither
-///   does a second replica on a node. A protected group therefore cannot move back to memory.
-///
-/// # Adding and removing nodes
-///
-/// The guarantee is judged by the nodes under which the latest updates were made, not by those that are configured
-/// now. The replicas adopt a new nodelist once they run on more than half of the previous nodes and on more than half
-/// of the new ones. While the daemons' lists differ, the nodes of all lists count.
-///
-/// So no update is lost and no [`Loss`] is reported if you take one node at a time:
-///
-/// 1. Check that [`Status::members`] has a replica on every node that stays.
-/// 2. Change the nodelist, and reload all daemons.
-/// 3. Start the replica of an added node, and let an update succeed.
-///
-/// Removing half of the nodes or more reports a loss, even from two nodes to one: the replicas cannot know whether the
-/// removed ones have newer updates or go on by themselves. Removing a node that [`Wait::AbsentNodes`] names ends that
-/// wait, with a loss as well. Keep removed nodes stopped. Otherwise two groups can go on side by side, each without the
-/// other's updates and stamps, and only the one that has begun a new history is told.
-///
-/// # When the guarantee ends
-///
-/// Once half of the nodes have lost their state or are removed, updates can be lost,
-/// and the application is told of each such [`Loss`] before it happens. The application can accept the loss, or stop
-/// the replica. [Stamps](Stamp) never fall unless a loss was reported.
-///
-/// - The replicas continue from the newest copy that any of them has: in memory, in a directory, or
-///   [saved](ReplicaOptions::resume) by the application. If there is none, they start from the `initial` value that
-///   [counts](ReplicaOptions::initial_state_counts), or else from that of the member with the lowest node id and pid.
-/// - A replica that returns with a newer copy passes it on, unless the others have made an update meanwhile. In that
-///   case it has to discard its own, and sets any files aside. [`ReplicaOptions::wait_for_all`] prevents that.
-///
-/// # Rolling restart
-///
-/// To restart or upgrade the replicas or their daemons without an outage, and in memory without a loss, take one node
-/// at a time:
-///
-/// 1. Check that [`Status::members`] has a replica on every node, and that none of them is [waiting](Status::waiting)
-///    or has [failed](Status::failure).
-/// 2. Restart the node's replica, with or without its daemon.
-/// 3. Wait until [`Replica::wait_until_ready`] has succeeded in the new process. Only then does it hold the state.
-///
-/// If the new replica waits for another node, repair that node. Without directories, restarting more replicas
-/// would lose the state.
-///
-/// Replicas of release 0.7.0 and later share a group. The first start migrates a directory, and 0.7.0 refuses it
-/// afterwards. Once the group is [protected](#mistakes-with-directories), it leaves out any replica of 0.7.0, and
-/// [`Remark::LeftOut`] names that one. While the group has one of release 0.6.0 or earlier, this replica takes no part,
-/// keeps its state, and waits with [`Wait::OlderReplicas`]. Upgrade such a group to 0.7.0 first.
+/// | is missing, empty or damaged | [`Status::directory`], [`Status::damage`] |
+/// | is damaged on all nodes | [`Wait::SetAside`] |
+/// | is in use or unreadable, has a newer format, or belongs to another group or node | [`Error::Directory`] |
+/// | fails a write or a sync of the log, or is deleted or moved while it is in use | [`Error::Storage`] |
+/// | fails a snapshot, a transfer or a removal | [`Status::retrying`] |
+/// | has the history of another cluster | [`Error::Foreign`], [`Wait::Lineages`] |
+/// | is an earlier copy, and a replica that is present recognizes that | [`Remark::Outdated`] |
+/// | has an update at which the state panics | [`Remark::PanickedAt`] |
 ///
 /// # Limits
 ///
+/// - Replicas that are stopped or hang on a minority of the nodes hold up the others for about a second at each change
+///   of the group. The daemon disconnects a replica that falls 160 MiB behind and then reads nothing for
+///   `evensong.replica_timeout_ms`, a second by default.
+/// - If the sender of a snapshot makes no progress, another member that has the state is asked too: after 2 s if
+///   updates cannot go on without that sender, and otherwise after 15 s.
 /// - Without a directory, a snapshot is held in memory on both sides, and a replica that has missed a change of the
 ///   group needs one. Its sender acknowledges nothing while [`State::snapshot`] runs, so on three nodes all updates
 ///   wait for that method. They continue during the transfer itself, which starts again if the group changes.
-/// - With a directory, a replica applies no update while it writes a snapshot, so its own calls wait during a
-///   compaction. It still logs and acknowledges the updates of the other replicas.
 /// - A replica ends with [`Error::Stopped`] if 256 MiB of updates wait for its snapshot, if it is not among the first
 ///   128 members by node id and pid, or if a method of its state or its loss handler panics. [`Status::failure`] then
 ///   has the error. A panic in the closure of a read reaches only its caller.
