@@ -19,6 +19,19 @@ static void must(cs_error_t error, const char *what)
 	exit(1);
 }
 
+static const char *reason_name(uint32_t reason)
+{
+	switch (reason) {
+	case CPG_REASON_JOIN:     return "JOIN";
+	case CPG_REASON_LEAVE:    return "LEAVE";
+	case CPG_REASON_PROCDOWN: return "PROCDOWN";
+	case CPG_REASON_NODEDOWN: return "NODEDOWN";
+	case CPG_REASON_NODEUP:   return "NODEUP";
+	default:                  return "UNDEFINED";
+	}
+}
+
+/* Every member gets each message, even its sender. A message has no terminating NUL. */
 static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *text,
 		       size_t len)
 {
@@ -26,6 +39,7 @@ static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32
 	printf("%u/%u: %.*s\n", node, pid, (int)len, (const char *)text);
 }
 
+/* A change of the group has its place in the same order as the messages. */
 static void on_change(cpg_handle_t handle, const struct cpg_name *group, const struct cpg_address *members,
 		      size_t member_count, const struct cpg_address *left, size_t left_count,
 		      const struct cpg_address *joined, size_t joined_count)
@@ -34,9 +48,9 @@ static void on_change(cpg_handle_t handle, const struct cpg_name *group, const s
 
 	(void)handle, (void)group, (void)members;
 	for (i = 0; i < left_count; i++)
-		printf("%u/%u has left\n", left[i].nodeid, left[i].pid);
+		printf("%u/%u has left (%s)\n", left[i].nodeid, left[i].pid, reason_name(left[i].reason));
 	for (i = 0; i < joined_count; i++)
-		printf("%u/%u is here\n", joined[i].nodeid, joined[i].pid);
+		printf("%u/%u is here (%s)\n", joined[i].nodeid, joined[i].pid, reason_name(joined[i].reason));
 	printf("%zu in the room\n", member_count);
 }
 
@@ -50,6 +64,7 @@ int main(void)
 	struct iovec text;
 	cs_error_t error;
 
+	/* poll cannot see lines that wait in the buffer of stdio. */
 	setvbuf(stdin, NULL, _IONBF, 0);
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	must(cpg_initialize(&handle, &callbacks), "cpg_initialize");
@@ -61,6 +76,7 @@ int main(void)
 	for (;;) {
 		if (poll(ready, 2, -1) < 0)
 			continue;
+		/* The callbacks run only inside cpg_dispatch. */
 		if (ready[1].revents)
 			must(cpg_dispatch(handle, CS_DISPATCH_ALL), "cpg_dispatch");
 		if (!ready[0].revents)

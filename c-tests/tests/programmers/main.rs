@@ -3,11 +3,13 @@
 
 mod asynchronous;
 mod checkers;
+mod counters;
 mod directories;
 mod election;
 mod faults;
 mod groups;
 mod history;
+mod home;
 mod isolate;
 mod leases;
 mod ledger;
@@ -28,6 +30,11 @@ use c_tests::lab::{Config, Engine, Lab};
 use evensong_client::{Daemon, Replica, StateMachine, Wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A file of the source tree.
+fn read(path: &str) -> String {
+    std::fs::read_to_string(c_tests::stage::root().join(path)).expect(path)
+}
 
 /// A configuration that removes a silent node within a second.
 fn config() -> Config {

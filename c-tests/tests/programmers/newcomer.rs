@@ -2,59 +2,19 @@
 //! failure.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use c_tests::compile::{compile_as, source};
-use c_tests::{compile, stage, Against, Daemon, Finished, Program};
-use tempfile::TempDir;
+use c_tests::{compile, stage, Against, Daemon, Program};
 
-use crate::TIMEOUT;
+use crate::home::Home;
+use crate::read;
 
 const FIRST_SCREEN_LINES: usize = 30;
-
-fn read(path: &str) -> String {
-    fs::read_to_string(stage::root().join(path)).expect(path)
-}
 
 /// The indented lines of a text.
 fn commands(text: &str) -> Vec<&str> {
     text.lines().filter_map(|line| line.strip_prefix("    ")).collect()
-}
-
-/// A home directory with a copy of `examples`.
-struct Home(TempDir);
-
-impl Home {
-    fn new() -> Home {
-        // The Makefile will install this tree as it is.
-        stage::usr();
-        let home = Home(tempfile::tempdir().expect("a directory"));
-        home.in_checkout("cp -r examples \"$HOME\"");
-        home
-    }
-
-    fn shell(&self, directory: &Path, script: &str) -> Program {
-        let shell = Program::new("sh").arg("-ec").arg(format!("cd \"$0\"\n{script}")).arg(directory);
-        let inherited = "MAKEFLAGS DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR GENERATIONS TMPDIR";
-        inherited.split(' ').fold(shell, Program::env_remove).env("HOME", self.0.path()).timeout(2 * TIMEOUT)
-    }
-
-    /// Runs a script as the test's own user, because others may be unable to read the checkout.
-    fn in_checkout(&self, script: &str) -> Finished {
-        // With `SUDO_UID` set, the Makefile installs the staged tree and builds nothing.
-        let done = self.shell(&stage::root(), script).env("SUDO_UID", "0").run();
-        done.expect_success();
-        done
-    }
-
-    fn as_ordinary_user(&self, script: &str) -> Program {
-        let shell = self.shell(self.0.path(), script);
-        if !nix::unistd::geteuid().is_root() {
-            return shell;
-        }
-        self.in_checkout("chown -R 4001:4001 \"$HOME\"");
-        shell.under(&["setpriv", "--reuid=4001", "--regid=4001", "--clear-groups", "--pdeathsig=KILL"])
-    }
 }
 
 /// Builds the evsbench of openais of 2005, either with that release's IPC protocol built in or with `libevs.so.1`.
@@ -72,22 +32,38 @@ fn evsbench(is_static: bool) -> PathBuf {
     })
 }
 
+/// The lines of evsbench's output that have results, with `N` for each value that differs from run to run.
+fn results(output: &str) -> Vec<String> {
+    let without_values = |line: &str| {
+        let mut words = Vec::from_iter(line.split_whitespace());
+        // Only the third word, the size of a write, is a number that stays the same.
+        for (at, word) in words.iter_mut().enumerate() {
+            if at != 2 && word.parse::<f64>().is_ok() {
+                *word = "N";
+            }
+        }
+        words.join(" ")
+    };
+    output.lines().filter(|line| line.contains(" bytes per write ")).map(without_values).collect()
+}
+
 #[test]
-fn the_first_screen_of_the_readme_installs_builds_and_runs_c_programs() {
+fn the_first_screen_of_the_readme_installs_evensong_and_shows_what_evsbench_prints() {
     let screen = Vec::from_iter(read("README.md").lines().take(FIRST_SCREEN_LINES)).join("\n");
     let lines = Vec::from_iter(commands(&screen).into_iter().skip_while(|line| !line.starts_with("make install")));
-    let [install, export, examples @ .., existing_binary] = &lines[..] else {
-        panic!("commands are missing:\n{screen}")
+    let [install, export, evsbench_command, existing_binary] = &lines[..] else {
+        panic!("expected four commands from `make install` on:\n{screen}")
     };
     let home = Home::new();
     assert_eq!(home.in_checkout(install).stderr, "");
-    let done = home.as_ordinary_user(&format!("{export}\n{}", examples.join("\n"))).run();
-    let (evsbench_output, greetings) = done.expect_success().stdout.rsplit_once(" MB/s.\n").expect("evsbench's lines");
-    assert!(evsbench_output.starts_with("Init result 1\nJoin result 1\n"), "{evsbench_output}");
-    assert_eq!(evsbench_output.matches(" bytes per write ").count(), 4, "{evsbench_output}");
+    let done = home.as_ordinary_user(&format!("{export}\n{evsbench_command}")).run();
+    let output = &done.expect_success().stdout;
+    assert!(output.starts_with("Init result 1\nJoin result 1\n"), "{output}");
+    assert!(output.contains("New configuration\n1\n2\n3\n"), "{output}");
+    assert_eq!(results(output).len(), 4, "{output}");
+    assert_eq!(results(output), results(&screen));
     let help = home.as_ordinary_user(&format!("{export}\nenv -u LD_LIBRARY_PATH evsbench -h")).run();
     assert!(help.expect_success().stdout.contains("usage: evsbench"), "it must also start outside a sandbox");
-    assert_eq!(greetings, "node 1: hello, group\nring: 1 2 3\nnode 1: hello, evs\n");
 
     if home.as_ordinary_user("unshare --map-root-user --net --mount true").run().code() != Some(0) {
         return c_tests::skipped("evensong sandbox --isolate: this host forbids user namespaces");
@@ -104,12 +80,12 @@ fn the_first_screen_of_the_readme_installs_builds_and_runs_c_programs() {
 fn make_install_reports_inherited_directories_and_prints_steps_that_work() {
     let home = Home::new();
     let installed = home.in_checkout("LIBDIR=$HOME/elsewhere make install PREFIX=$HOME/prefix");
-    let note = format!("LIBDIR={}/elsewhere is taken from the environment", home.0.path().display());
+    let note = format!("LIBDIR={}/elsewhere is taken from the environment", home.path().display());
     assert!(installed.stderr.contains(&note) && !installed.stderr.contains("PREFIX"), "{}", installed.stderr);
     // The sandbox finds the moved libraries even without the variable.
     let unaided = "env -u LD_LIBRARY_PATH evensong sandbox -n 1 -- printenv LD_LIBRARY_PATH";
     let done = home.as_ordinary_user(&format!("{}\n{unaided}", commands(&installed.stdout).join("\n"))).run();
-    assert_eq!(done.expect_success().stdout, format!("node 1: hello, group\n{}/elsewhere\n", home.0.path().display()));
+    assert_eq!(done.expect_success().stdout, format!("node 1: hello, group\n{}/elsewhere\n", home.path().display()));
 }
 
 #[test]
