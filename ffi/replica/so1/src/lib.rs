@@ -139,9 +139,11 @@ pub extern "C" fn evensong_replica_stop_waiting(handle: evensong_replica_handle_
 /// # Errors
 ///
 /// - `CS_ERR_TIMEOUT`: The outcome is unknown: the update takes effect once or never, perhaps after this error. To
-///   find out, repeat `evensong_replica_read` on the same handle until it succeeds. If that state lacks the update, you
-///   can repeat it. A local read, or a read on another replica, does not settle the outcome. An idempotent update needs
-///   no such check. After any other error, the update never takes effect.
+///   find out, repeat `evensong_replica_read` on the same handle while it returns `CS_ERR_TRY_AGAIN`. If it succeeds
+///   and the state lacks the update, you can repeat the update. If it fails, the replica has stopped, and neither a
+///   local read nor another replica settles the outcome. You can then repeat only an idempotent update, such as one
+///   with an id that the apply callback ignores the second time. After any other error of this call, the update never
+///   takes effect.
 /// - `CS_ERR_TRY_AGAIN`: The replica is not ready, for example without quorum. The call can then fail at once, so wait
 ///   with `evensong_replica_wait_ready` before you repeat it.
 /// - `CS_ERR_TOO_BIG`: `len` exceeds `EVENSONG_REPLICA_UPDATE_MAX`.

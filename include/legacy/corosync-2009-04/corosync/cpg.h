@@ -62,7 +62,8 @@ enum cpg_guarantee_t {
    */
   CPG_TYPE_AGREED,
   /**
-   * Safe order: agreed order, and delivered only after every node of the ring has received the message.
+   * Safe order: agreed order, and delivered only after every node of the ring has received the message. If the ring
+   * breaks first, that covers only the nodes that stay together.
    */
   CPG_TYPE_SAFE,
 };

@@ -43,7 +43,8 @@ enum evs_guarantee_t {
    */
   EVS_TYPE_AGREED,
   /**
-   * Safe order: agreed order, and delivered only after every node of the ring has received the message.
+   * Safe order: agreed order, and delivered only after every node of the ring has received the message. If the ring
+   * breaks first, that covers only the nodes that stay together.
    */
   EVS_TYPE_SAFE,
 };
