@@ -127,6 +127,8 @@ pub struct Host {
     pub paused_at: u64,
     /// When the last pause ends, or ended.
     pub paused_until: Option<u64>,
+    /// The beginning and the end of each earlier pause of the present daemon.
+    pub earlier_pauses: Vec<(u64, u64)>,
     /// Until when the whole host, including the sentinel, is paused.
     pub frozen_until: u64,
     /// When a daemon last ended.
@@ -232,6 +234,7 @@ impl Host {
             busy_until: 0,
             paused_at: 0,
             paused_until: None,
+            earlier_pauses: Vec::new(),
             frozen_until: 0,
             ended_at: None,
             lost_power_at: None,

@@ -43,6 +43,7 @@ impl World {
         }
         host.life += 1;
         (host.busy_until, host.paused_until, host.frozen_until) = (self.now, None, 0);
+        host.earlier_pauses.clear();
         host.trap = None;
         host.returns = true;
         let text = format!("node {} starts, stored ring sequence number {}", host.id.0, host.stored);

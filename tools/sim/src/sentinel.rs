@@ -27,6 +27,9 @@ impl Sentinel {
     pub(crate) fn block(world: &mut World, at: usize, until: u64) {
         let (now, host) = (world.now, &mut world.hosts[at]);
         let was_running = host.paused_until.is_none_or(|until| until <= now);
+        if let Some(resumed) = host.paused_until.filter(|resumed| *resumed <= now) {
+            host.earlier_pauses.push((host.paused_at, resumed));
+        }
         (host.busy_until, host.paused_until) = (until, Some(until));
         if was_running {
             host.paused_at = now;

@@ -14,13 +14,15 @@
 //! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring (docs/concepts/QUORUM.md).
 //!    With `last_man_standing` and without `wait_for_all`, the same holds if that ring only extends such a majority.
 //! 2. *R* or a later ring of the node has a member without fast membership.
-//! 3. The node's daemon is paused, or has resumed within the time that the contract allows.
+//! 3. The node's daemon is paused, or has resumed from any pause within the time that the contract allows for it.
 //! 4. The node has installed a later ring, and waits for its quorum device.
 //! 5. A member of the majority's ring, or of a ring since *R* from which it comes, has just booted. The same holds if it
 //!    has just restarted, and the majority cannot withhold quorum: there is no quorum provider, or a member lacks fast
 //!    membership.
 //! 6. The part of *R* that the majority has left behind can stay quorate by an option, and the majority need not wait for
 //!    it: `last_man_standing` is set without `wait_for_all`, or the majority has a corosync node (docs/concepts/QUORUM.md).
+//! 7. The majority's ring only extends one that the quorum device has made quorate since *R*. The arbiter has then
+//!    decided between the sides (docs/concepts/GUARANTEES.md).
 
 use std::time::Duration;
 
@@ -55,6 +57,8 @@ pub struct MinorityFirst {
     /// The rings that have a majority of the votes but withhold quorum, and those that may win a tie. Such a ring
     /// counts as a majority only after it has reported quorum.
     suspended: Vec<usize>,
+    /// The rings that have been quorate only through the votes of the quorum device.
+    chosen_by_device: Vec<usize>,
 }
 
 /// A ring with a majority of the votes, or the winner of a tie.
@@ -83,6 +87,7 @@ impl MinorityFirst {
             omitted_by: vec![None; ids.len()],
             majorities: Vec::new(),
             suspended: Vec::new(),
+            chosen_by_device: Vec::new(),
         };
         if !quorum.votequorum {
             return Some(checker);
@@ -139,7 +144,23 @@ impl MinorityFirst {
         is_successor && is_unprotected
     }
 
+    /// Exception 7, for the configurations of the ring *R* and of the majority.
+    fn extends_devices_choice(&self, checker: &Checker, ring: usize, majority: usize) -> bool {
+        let members_of = |config: usize| &checker.configs[config].members;
+        let is_extended = |config: usize| members_of(config).iter().all(|node| members_of(majority).contains(node));
+        self.chosen_by_device.iter().any(|config| (ring..majority).contains(config) && is_extended(*config))
+    }
+
+    fn note_devices_choice(&mut self, checker: &Checker, at: usize) {
+        let Some(config) = checker.quorate_in(at) else { return };
+        let needs_device = self.has_device && !self.is_majority(&checker.configs[config]);
+        if needs_device && !self.chosen_by_device.contains(&config) {
+            self.chosen_by_device.push(config);
+        }
+    }
+
     pub fn check(&mut self, checker: &Checker, hosts: &[Host], at: usize, now: u64) -> Checked {
+        self.note_devices_choice(checker, at);
         for index in std::mem::replace(&mut self.seen, checker.configs.len())..checker.configs.len() {
             let config = &checker.configs[index];
             if config.transitional {
@@ -202,9 +223,9 @@ impl MinorityFirst {
         // Exception 2: a configuration of this host has a member without fast membership.
         let is_classic = |config: &Config| config.members.contains(&host.id) && has_classic_member(config);
         // Exception 3. The scenarios check that a node which reaches a peer needs no extension.
-        let grace_end = |resumed: u64| {
-            let pause = Duration::from_nanos(resumed.saturating_sub(host.paused_at));
-            resumed + nanos(self.bounds.resume(Duration::ZERO) + self.bounds.extension(pause))
+        let is_in_grace = |(began, resumed): (u64, u64)| {
+            let pause = Duration::from_nanos(resumed.saturating_sub(began));
+            now < resumed + nanos(self.bounds.resume(Duration::ZERO) + self.bounds.extension(pause))
         };
         // Exception 5. The majority's ring can also owe its quorum to an earlier ring with such a member.
         let has_helped = |node: NodeId| {
@@ -224,9 +245,11 @@ impl MinorityFirst {
         if ring.ring.seq >= majority.ring.seq
             || self.is_separate(checker, earlier, later)
             || checker.configs[earlier..].iter().any(is_classic)
-            || host.paused_until.is_some_and(|until| now < grace_end(until))
+            || host.paused_until.is_some_and(|until| is_in_grace((host.paused_at, until)))
+            || host.earlier_pauses.iter().copied().any(is_in_grace)
             || hosts.iter().any(has_void_promises)
             || self.may_split(ring, majority, hosts)
+            || self.extends_devices_choice(checker, earlier, later)
         {
             return Ok(());
         }
