@@ -15,7 +15,7 @@
 %global __requires_exclude_from ^%{_bindir}/(evs|cpg)bench$
 
 Name:           evensong
-Version:        0.7.0
+Version:        0.8.0
 Release:        1%{?dist}
 Summary:        Cluster engine that replaces corosync
 # Evensong is BSD-3-Clause; the rest are the licences of the linked crates (deny.toml).
@@ -214,6 +214,9 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %{_mandir}/man3/*
 
 %changelog
+* Sat Jan 09 2027 evensong developers <maintainers@evensong.example> - 0.8.0-1
+- See CHANGELOG.md.
+
 * Tue Jan 05 2027 evensong developers <maintainers@evensong.example> - 0.7.0-1
 - See CHANGELOG.md.
 
