@@ -175,6 +175,12 @@ impl Ledger {
         }
     }
 
+    /// Whether its latest view had a charter. The group then keeps the rules of a charter, even if that view has ended
+    /// before this log got one.
+    pub fn has_register(&self) -> bool {
+        self.register.is_some()
+    }
+
     pub fn charter(&self) -> Option<&Charter> {
         self.charter.as_deref()
     }

@@ -85,7 +85,7 @@ impl<T> Protocol<T> {
             logged: self.ledger.log().end().index,
             committed: None,
             role: Role::Voter,
-            is_protected: self.charter().is_some(),
+            is_protected: self.charter().is_some() || self.ledger.has_register(),
             voters: voters.iter().copied().collect(),
             expected: expected.into_iter().collect(),
             acknowledged: Vec::new(),

@@ -159,6 +159,36 @@ fn after_any_loss_of_directories_an_update_survives_or_the_application_is_told()
     }
 }
 
+/// The first view ends before its log, which would have had the charter, is adopted.
+#[test]
+fn a_group_that_needs_directories_after_an_unfinished_first_view_reports_that_it_is_protected() {
+    let mut world = World::vacant(1, 3, Directories::All);
+    world.allows_loss = true;
+    start_all(&mut world);
+    let is_protected = |world: &World| world.processes[&world.on(2)].protocol.figures().is_protected;
+    for member in [2, 1, 0].map(|node| world.on(node)).repeat(20) {
+        world.run(member, usize::MAX, usize::MAX);
+        if is_protected(&world) {
+            break;
+        }
+        for _ in 0..world.process(member).sent.len() {
+            world.order(member);
+        }
+        world.finish_disk_work(member);
+    }
+    assert!(is_protected(&world), "no view has begun: {:?}", world.readiness());
+    world.hosts.slow = [2].into();
+    world.hosts.directories = Directories::None;
+    world.restart(0);
+    world.restart(1);
+    world.pump();
+    world.settle();
+
+    let needs_directories = Err(Error::Unavailable(Wait::MoreDirectories { present: 1, nodes: 3 }));
+    assert_eq!(world.readiness(), vec![needs_directories; 3]);
+    assert!(is_protected(&world));
+}
+
 #[test]
 fn a_group_with_only_some_directories_keeps_the_guarantee_of_memory() {
     for seed in seed_range() {
