@@ -7,7 +7,7 @@ mod codec;
 #[path = "../../../daemon/src/ipc/qb/codec/fuzz.rs"]
 mod entry;
 
-use codec::{cpg, setup, Action, Codec, Message, MESSAGE_MAX, SERVICES};
+use codec::{cpg, setup, Action, Codec, Message, SERVICES};
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     entry::run(data);
