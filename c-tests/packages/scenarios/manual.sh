@@ -93,8 +93,10 @@ answers node1 'colour red' 'added\|replaced'
 answers node2 'shape round' 'added\|replaced'
 for node in "${nodes[@]}"; do power_off "$node"; done
 for node in "${nodes[@]}"; do boot "$node"; done
-is_healthy "${nodes[@]}"
+# The daemons remember the group, so the cluster is degraded until its replicas run again.
+eventually on node1 'evensong status | grep "the replica is missing on node1, node2, node3"'
 start_tables
+is_healthy "${nodes[@]}"
 for node in "${nodes[@]}"; do
 	answers "$node" colour red
 	answers "$node" shape round
