@@ -24,7 +24,7 @@ block() {
 # The command to_evensong installs this build, and to_0_7_0 installs evensong 0.7.0. They run without standard input, so
 # the test fails if dpkg asks about a changed configuration file.
 to_evensong='apt install /mnt/evensong_*.deb /mnt/libevensong_*.deb'
-to_0_7_0='apt install /mnt/0.7.0/evensong_*.deb /mnt/0.7.0/libevensong_*.deb'
+to_0_7_0='apt install --allow-downgrades /mnt/0.7.0/evensong_*.deb /mnt/0.7.0/libevensong_*.deb'
 
 # is_intact NODE: checks that no package is half installed or lacks a file, and that no temporary file is left
 is_intact() {
