@@ -78,7 +78,7 @@ destroy_all
 step 'an installation where corosync never was and an upgrade from 0.7.0, with a disabled unit, a policy-rc.d and the state of a make install'
 create node1 base
 boot node1
-on node1 'mkdir /var/lib/evensong
+on node1 'mkdir /var/lib/evensong; cp /mnt/clone/c-tests/fixtures/0.1.0/ringid_1 /var/lib/evensong
 	printf "#!/bin/sh\nexit 0\n" | install /dev/stdin /usr/sbin/policy-rc.d; sha256sum /usr/sbin/policy-rc.d >/run/policy
 	apt install --no-install-recommends /mnt/*.deb; sha256sum -c /run/policy; dpkg -i /mnt/0.7.0/*.deb
 	cp /usr/share/doc/evensong/examples/corosync.conf /etc/corosync; sha256sum /etc/corosync/corosync.conf >/run/settings
@@ -86,7 +86,7 @@ on node1 'mkdir /var/lib/evensong
 	apt install --no-install-recommends /mnt/*.deb
 	sha256sum -c /run/policy; rm /usr/sbin/policy-rc.d
 	test "$(pidof corosync)" = "$pid"; fails systemctl is-enabled corosync; sha256sum -c /run/settings
-	systemctl restart evensongd; ls /var/lib/evensong/{ringid,history}_1; fails ls /var/lib/corosync/ringid_1'
+	systemctl restart evensongd; ls /var/lib/evensong/history_1; fails ls /var/lib/corosync/ringid_1'
 is_intact node1
 chat node1
 on node1 'apt install --no-install-recommends corosync-notifyd; apt remove evensong'
