@@ -21,16 +21,16 @@ connect() {
 
 case $1 in
 serve)
-	exec /root/table /var/lib/table <>"$questions" 1<>"$answers"
+	exec /srv/table /var/lib/table <>"$questions" 1<>"$answers"
 	;;
 write)
 	# Each key is written once. The table has 1,000 rows, so a writer that has used its share only waits.
 	connect
-	first=$(($(wc -l </root/attempted) + 1))
+	first=$(($(wc -l </srv/attempted) + 1))
 	for number in $(seq "$first" 330); do
 		key=$HOSTNAME-$number
-		echo "$key" >>/root/attempted
-		if [ "$(ask "$key value of $key")" = added ]; then echo "$key" >>/root/acknowledged; fi
+		echo "$key" >>/srv/attempted
+		if [ "$(ask "$key value of $key")" = added ]; then echo "$key" >>/srv/acknowledged; fi
 		sleep 1
 	done
 	sleep infinity

@@ -18,8 +18,8 @@ start_writer() { on "$1" 'systemd-run --collect --unit writer bash /mnt/table.sh
 await_rows() {
 	local node count
 	for node in "${nodes[@]}"; do
-		count=$(on "$node" 'wc -l </root/acknowledged')
-		eventually on "$node" "test \$(wc -l </root/acknowledged) -ge $((count + 3))"
+		count=$(on "$node" 'wc -l </srv/acknowledged')
+		eventually on "$node" "test \$(wc -l </srv/acknowledged) -ge $((count + 3))"
 	done
 }
 
@@ -30,8 +30,8 @@ step 'a cluster of 0.7.0 with a resource and a table'
 for node in "${nodes[@]}"; do
 	create "$node" cluster
 	boot "$node"
-	on "$node" 'echo hacluster:container | chpasswd; apt install /mnt/0.7.0/*.deb; touch /root/{attempted,acknowledged}
-		cc -o /root/table /mnt/0.7.0/table.c $(pkg-config --cflags --libs libevensong_replica libcorosync_common)'
+	on "$node" 'echo hacluster:container | chpasswd; apt install /mnt/0.7.0/*.deb; touch /srv/{attempted,acknowledged}
+		cc -o /srv/table /mnt/0.7.0/table.c $(pkg-config --cflags --libs libevensong_replica libcorosync_common)'
 done
 eventually on node1 'pcs host auth node1 node2 node3 -u hacluster -p container'
 on node1 'pcs cluster setup example node1 node2 node3 transport knet crypto cipher=aes256 hash=sha256 --force --start --enable'
@@ -46,9 +46,9 @@ await_rows
 
 step 'back up the group with the command of the new package'
 on node1 'dpkg-deb -x /mnt/evensong_*.deb /tmp/new
-	status=0; /tmp/new/usr/bin/evensong replica backup /var/lib/table /root/table.backup || status=$?
+	status=0; /tmp/new/usr/bin/evensong replica backup /var/lib/table /srv/table.backup || status=$?
 	test $status = 3
-	/tmp/new/usr/bin/evensong replica inspect /root/table.backup'
+	/tmp/new/usr/bin/evensong replica inspect /srv/table.backup'
 
 # The manual's command upgrades only the two runtime packages, and its text says to name the others too.
 upgrade=$(manual UPGRADING 'Upgrade a node' | sed 's,^apt install .*,& ./libevensong-*.deb,')
@@ -68,7 +68,7 @@ on node1 'crm_mon -1 >/run/status; fails grep Failed /run/status'
 
 step 'kill all nodes; afterwards each has every acknowledged row'
 for node in "${nodes[@]}"; do power_off "$node"; done
-cat "$scratch"/node?/tree/root/acknowledged >"$scratch/share/acknowledged"
+cat "$scratch"/node?/tree/srv/acknowledged >"$scratch/share/acknowledged"
 for node in "${nodes[@]}"; do boot "$node"; done
 all_online node1
 for node in "${nodes[@]}"; do start_table "$node"; done
