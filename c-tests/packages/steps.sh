@@ -26,6 +26,9 @@ block() {
 to_evensong='apt install /mnt/evensong_*.deb /mnt/libevensong_*.deb'
 to_0_7_0='apt install --allow-downgrades /mnt/0.7.0/evensong_*.deb /mnt/0.7.0/libevensong_*.deb'
 
+# all_online NODE: waits until pacemaker on that node sees all three nodes online, and has no action left
+all_online() { eventually on "$1" 'crm_mon -1 | grep -F "Online: [ node1 node2 node3 ]"; crm_resource --wait'; }
+
 # is_intact NODE: checks that no package is half installed or lacks a file, and that no temporary file is left
 is_intact() {
 	on "$1" 'apt-get check; test -z "$(dpkg --audit)"

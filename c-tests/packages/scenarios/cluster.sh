@@ -3,8 +3,6 @@
 
 nodes=(node1 node2 node3)
 
-all_online() { eventually on "$1" 'crm_mon -1 | grep -F "Online: [ node1 node2 node3 ]"; crm_resource --wait'; }
-
 # Prints each node on which the resource runs, with its start time.
 resource() {
 	local node

@@ -3,8 +3,6 @@
 
 nodes=(node1 node2 node3)
 
-all_online() { eventually on "$1" 'crm_mon -1 | grep -F "Online: [ node1 node2 node3 ]"; crm_resource --wait'; }
-
 # start_table NODE: starts a new replica, in place of one that still runs
 start_table() {
 	on "$1" 'systemctl stop writer table || true
