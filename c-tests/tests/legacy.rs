@@ -119,7 +119,7 @@ fn members_links_and_votes_on_three_nodes() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().section("quorum {\n  provider: corosync_votequorum\n}"));
     lab.start(&[1, 2, 3], Engine::Evensong);
-    lab.wait_for_ring(&[1, 2, 3]);
+    lab.wait_for_quorum(&[1, 2, 3]);
     let seen = run_both_builds("quorum", &QUORUM[0], |path| lab.node(2).client(path).run()).stdout;
     assert!(seen.contains("quorate 1, ring number good, members [1 2 3]"), "{seen}");
     for generation in &CFG {

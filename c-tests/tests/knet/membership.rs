@@ -132,10 +132,6 @@ fn files_of_cluster_tools_start_and_join_corosync() {
         include_str!("configs/knet-old-interface.conf"),
     ];
     for lab in files.map(start).into_iter().flatten() {
-        lab.wait_for_ring(&[1, 2]);
-        for node in lab.nodes() {
-            let shown = node.tool("corosync-quorumtool -s");
-            assert!(shown.contains("Quorate:          Yes"), "{shown}");
-        }
+        lab.wait_for_quorum(&[1, 2]);
     }
 }

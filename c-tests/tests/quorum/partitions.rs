@@ -44,8 +44,7 @@ fn a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(config("  two_node: 1").short_timeouts());
     lab.form(&[Engine::Evensong; 2]);
-    // The ring is reported before votequorum has synchronized, and only that ends the wait for all nodes.
-    lab.wait_until("both nodes are quorate", || view(&lab, &[1, 2]).starts_with("quorate 1"));
+    lab.wait_for_quorum(&[1, 2]);
     for delay in [0, 5, 10, 20, 50, 100, 500, 2000] {
         lab.node(2).kill();
         lab.node(2).launch(Engine::Evensong);

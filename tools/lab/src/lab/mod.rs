@@ -250,7 +250,24 @@ impl Lab {
         self.wait_for_ring(&numbers)
     }
 
-    /// Waits until these nodes, and no others, are one ring, and all of them report it.
+    /// Waits until these nodes are one ring, and each reports a quorum of exactly these nodes.
+    #[track_caller]
+    pub fn wait_for_quorum(&self, numbers: &[usize]) {
+        self.wait_for_ring(numbers);
+        let count = format!("Nodes:            {}\n", numbers.len());
+        for number in numbers {
+            let node = self.node(*number);
+            let daemon = node.engine().expect("a daemon must have been started").path();
+            let quorumtool = node.client(daemon.with_file_name("corosync-quorumtool")).arg("-s");
+            self.wait_until(&format!("node {number} has a quorum of {numbers:?}"), || {
+                let shown = quorumtool.clone().run().stdout;
+                shown.contains(&count) && shown.contains("Quorate:          Yes")
+            });
+        }
+    }
+
+    /// Waits until these nodes, and no others, are one ring, and all of them report it through cpg. Votequorum
+    /// synchronizes after cpg, so it may still show the previous ring. [`Lab::wait_for_quorum`] waits for both.
     pub fn wait_for_ring(&self, numbers: &[usize]) -> RingId {
         self.ring_within(numbers, TIMEOUT).unwrap_or_else(|seen| {
             panic!("no ring of {numbers:?} within {TIMEOUT:?}; last seen: {seen}\n{}", self.log_tails())
