@@ -53,6 +53,7 @@ pub struct Engine {
     local: Local,
     /// The peers ("hosts" in libknet), sorted by node id.
     hosts: Vec<Host>,
+    members: Vec<NodeId>,
     deadline: Option<Instant>,
     data_mtu: u32,
     /// The lowest data MTU among the links in use whose MTU is measured or configured. It is `None` until there is such
@@ -84,6 +85,7 @@ impl Engine {
                 events,
             },
             hosts: Vec::new(),
+            members: Vec::new(),
             deadline: None,
             data_mtu: settings.overhead.data_mtu(576, false),
             measured_mtu: None,
@@ -106,6 +108,7 @@ impl Engine {
             self.hosts.push(host);
         }
         self.hosts.sort_by_key(|host| host.node);
+        self.mark_members();
         if (settings.overhead, settings.mtu) != (self.local.settings.overhead, self.local.settings.mtu) {
             self.links_mut().for_each(|link| link.pmtu.restart());
         }
@@ -116,6 +119,26 @@ impl Engine {
     /// The active settings.
     pub fn settings(&self) -> &Settings {
         &self.local.settings
+    }
+
+    /// Sets the members of the ring. If all links of a member time out, its grace period lasts until the ring removes
+    /// it.
+    pub fn set_members(&mut self, members: &[NodeId]) {
+        if self.members != members {
+            members.clone_into(&mut self.members);
+            self.mark_members();
+        }
+    }
+
+    /// The members of the ring, as last set.
+    pub fn members(&self) -> &[NodeId] {
+        &self.members
+    }
+
+    fn mark_members(&mut self) {
+        for host in &mut self.hosts {
+            host.is_member = self.members.contains(&host.node);
+        }
     }
 
     /// Checks all links and their MTUs now, because a local interface changed.

@@ -2,8 +2,8 @@
 //! accepted, and the deduplication and reassembly of its frames.
 //!
 //! Pings share their queues with data, so load alone can make all links time out. A peer whose links have all timed out
-//! therefore still gets a *grace period*, in which data is exchanged. That period counts from the peer's last data or
-//! pong (see [`Link::grace`]).
+//! therefore still gets a *grace period*, in which data is exchanged. That period lasts while the peer is a member of
+//! the ring. For another peer it counts from the last data or pong (see [`Link::grace`]).
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
@@ -68,6 +68,8 @@ pub(super) struct Host {
     last_received: Option<Instant>,
     /// Whether the grace period is cancelled. It stays so until the peer is reachable again.
     grace_cancelled: bool,
+    /// Whether the peer is a member of this node's ring.
+    pub is_member: bool,
     /// Whether any data has been sent to the peer. Until then, pings carry sequence number 0, which tells the peer that
     /// this node has restarted.
     sent_data: bool,
@@ -98,6 +100,7 @@ impl Host {
             turn: 0,
             last_received: None,
             grace_cancelled: false,
+            is_member: false,
             sent_data: false,
             dedup: Dedup::new(),
             replays: ReplayWindow::new(),
@@ -205,8 +208,17 @@ impl Host {
         });
     }
 
+    /// Whether `link` still carries data although no link to the peer is usable. A link that loses most pings gets no
+    /// grace period.
+    ///
+    /// A member's grace period lasts until the ring removes it, however long the failure timeout is. A link can need a
+    /// second or more to come up again, and a member whose silence has ended just in time cannot wait for that.
     fn is_in_grace(&self, link: &Link, now: Instant) -> bool {
-        !self.grace_cancelled && self.last_received.is_some_and(|last_received| now.since(last_received) < link.grace())
+        if self.grace_cancelled || link.heartbeat.is_failing() {
+            return false;
+        }
+        let Some(last_received) = self.last_received else { return false };
+        self.is_member || now.since(last_received) < link.grace()
     }
 
     /// Chooses the links that carry data. An unreachable peer keeps its chosen links until their grace period ends.

@@ -16,9 +16,8 @@ use crate::time::{Instant, Span};
 /// A node with n times this many peers probes each link n times less often than `knet_pmtud_interval` says. That limits
 /// its probe traffic.
 const PEERS_PER_MTU_INTERVAL: usize = 64;
-/// The grace period, in ping timeouts. If no link to a peer is usable, data is still exchanged for this long after the
-/// peer's last data or pong. Pings wait in the same queues as data, so load alone can take a link down, and that must
-/// not cut the peer off.
+/// The grace period of a peer that is no member, in ping timeouts. Pings wait in the same queues as data, so load alone
+/// can take a link down, and that must not cut the peer off.
 const GRACE_TIMEOUTS: u64 = 8;
 /// A link counts as loaded if it carries more than one byte of the ring's data in this time (2 µs), which is 4 Mbit/s.
 const LOADED: Span = Span(2000);
@@ -97,10 +96,9 @@ impl Link {
         self.heartbeat.is_overdue() || self.pmtu.is_in_doubt()
     }
 
-    /// How long the link still carries data after the peer's last data or pong, if no link is usable. A link that
-    /// loses most pings gets no grace period.
+    /// The grace period of a peer that is no member, which counts from its last data or pong.
     pub fn grace(&self) -> Span {
-        Span(if self.heartbeat.is_failing() { 0 } else { self.settings.ping_timeout.0.saturating_mul(GRACE_TIMEOUTS) })
+        Span(self.settings.ping_timeout.0.saturating_mul(GRACE_TIMEOUTS))
     }
 
     pub fn data_mtu(&self, all: &Settings) -> u32 {

@@ -56,6 +56,11 @@ struct Pair {
 }
 
 impl Pair {
+    /// Makes each node a member of the other's ring.
+    fn join_ring(&mut self) {
+        self.engines.iter_mut().for_each(|engine| engine.set_members(&[NodeId(1), NodeId(2)]));
+    }
+
     fn new(policy: Policy) -> Pair {
         let engines = [0, 1].map(|side| engine(side, policy, Instant(0)));
         let mut pair = Pair {
@@ -236,6 +241,35 @@ fn data_is_sent_to_a_silent_peer_during_the_grace_period() {
     assert_eq!(pair.delivered, [b"data"]);
     pair.run(12_000);
     assert_eq!(pair.send(0, b"data"), []);
+}
+
+#[test]
+fn the_grace_period_of_a_member_lasts_until_its_removal() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.join_ring();
+    pair.path_mtu = [0; 2];
+    pair.run(60_000);
+    assert!(!pair.engines[0].is_reachable(NodeId(2)));
+    // The data packet (18 bytes) passes, but pings (26 bytes) do not.
+    pair.path_mtu = [20 + 28; 2];
+    pair.send(0, b"data");
+    assert_eq!(pair.delivered, [b"data"]);
+    pair.engines[0].set_members(&[NodeId(1)]);
+    pair.run(1000);
+    assert_eq!(pair.send(0, b"data"), []);
+}
+
+#[test]
+fn a_member_that_a_reload_adds_again_has_the_grace_period_of_a_member() {
+    let mut pair = Pair::new(Policy::Passive);
+    pair.join_ring();
+    let settings = pair.engines[0].settings().clone();
+    pair.engines[0].reconfigure(Settings { peers: Vec::new(), ..settings.clone() }, pair.now);
+    pair.engines[0].reconfigure(settings, pair.now);
+    pair.run(3000);
+    pair.path_mtu = [0; 2];
+    pair.run(60_000);
+    assert_eq!(pair.send(0, b"data"), [0]);
 }
 
 #[test]

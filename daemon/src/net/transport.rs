@@ -69,7 +69,8 @@ pub trait Transport: AsFd + Debug + Send {
     /// Applies the settings that clients can change through cmap.
     fn apply_map(&mut self, map: &Map);
 
-    /// Sets the members of the ring. The transport must not change the addresses at which it reaches these nodes.
+    /// Sets the members of the ring. The transport must not change the addresses at which it reaches these nodes, and
+    /// must not stop sending to one only because it is silent.
     fn set_members(&mut self, _members: &[NodeId]) {}
 
     /// Resolves all host names and checks the local addresses again. Working links keep their addresses.

@@ -25,7 +25,7 @@ use crate::contract::{Libknet, Qnetd, Witness};
 use crate::failover::Replays;
 use crate::faults::{Fault, Moment};
 use crate::hard::Ambushes;
-use crate::host::{Clock, Host, NEVER};
+use crate::host::{Clock, Daemon, Host, NEVER};
 use crate::knet::{Datagram, Endpoint, Injector, Knet, LinkEvent, Rollout};
 use crate::network::Network;
 use crate::options::Options;
@@ -660,6 +660,9 @@ impl World {
             }
         }
         self.follow_marks(at);
+        if let Some(Daemon { node, knet: Some(endpoint), .. }) = self.hosts[at].daemon.as_deref_mut() {
+            endpoint.engine.set_members(node.members());
+        }
         let mut burst = Vec::new();
         while let Some(output) = self.hosts[at].daemon.as_mut().and_then(|daemon| daemon.node.poll_output()) {
             match output {

@@ -242,6 +242,7 @@ fn a_link_that_loses_most_packets_goes_down_and_stays_down() {
         [[80, 80], [85, 0], [0, 85], [60, 60]].into_iter().flat_map(|loss| (1..6).map(move |seed| (loss, seed)))
     {
         let mut pair = lossy_pair(loss, seed);
+        pair.join_ring();
         let is_cut_off = |pair: &mut Pair| !accepts(pair, b"data") && pair.send(0, b"data").is_empty();
         times.push(pair.wait(20_000, is_cut_off));
         for _ in 0..1200 {
@@ -322,6 +323,7 @@ fn only_a_classic_join_ends_the_grace_and_only_until_the_link_is_up() {
     let mut leased_join = frame(FrameType::Join, 1);
     Mark { flags: 0, incarnation: Default::default(), ring_seq: 4 }.encode(&mut leased_join);
     let mut pair = lossy_pair([0; 2], 1);
+    pair.join_ring();
     // A join from node 0 is a leave message.
     for (frame, ends) in [(frame(FrameType::Join, 1), true), (frame(FrameType::Join, 0), false), (leased_join, false)] {
         assert_eq!(pair.send(0, &frame), [0]);

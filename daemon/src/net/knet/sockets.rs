@@ -113,13 +113,13 @@ pub struct ReachablePeers([Vec<NodeId>; LINKS_MAX]);
 impl ReachablePeers {
     /// Lists each peer under the links on which it is connected. A ring member without any connected link is listed
     /// under all links, because its pongs may merely be late.
-    pub fn new(engine: &Engine, members: &[NodeId]) -> ReachablePeers {
+    pub fn new(engine: &Engine) -> ReachablePeers {
         let connected: BTreeSet<NodeId> =
             engine.links().filter(|status| status.connected).map(|status| status.path.node).collect();
         let mut working = ReachablePeers::default();
         for status in engine.links() {
             let Path { node, link } = status.path;
-            if status.connected || (members.contains(&node) && !connected.contains(&node)) {
+            if status.connected || (engine.members().contains(&node) && !connected.contains(&node)) {
                 working.0[usize::from(link.0)].push(node);
             }
         }

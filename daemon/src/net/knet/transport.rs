@@ -57,7 +57,6 @@ pub struct Knet {
     node: NodeId,
     config: NetConfig,
     engine: Engine,
-    members: Vec<NodeId>,
     /// The instant that is time 0 for the engine and the keys.
     epoch: Instant,
     keys: Keyring<EnvelopeKey>,
@@ -110,7 +109,6 @@ impl Knet {
                 nonce,
                 CoreInstant(0),
             ),
-            members: Vec::new(),
             epoch: now,
             keys,
             session: Session::new(node),
@@ -340,7 +338,7 @@ impl Transport for Knet {
     }
 
     fn unsent_bytes(&mut self) -> usize {
-        self.transmitter.unsent_bytes(&self.members, self.engine.silent_recipients())
+        self.transmitter.unsent_bytes(self.engine.members(), self.engine.silent_recipients())
     }
 
     fn receive(&mut self, frames: &mut Vec<Run>) -> bool {
@@ -364,7 +362,7 @@ impl Transport for Knet {
                     self.check_sockets(now);
                 }
                 (NAMES, Some(names)) => {
-                    let working = ReachablePeers::new(&self.engine, &self.members);
+                    let working = ReachablePeers::new(&self.engine);
                     if self.sockets.resolved(&names.take(), &working, &mut self.reports) {
                         self.check_sockets(now);
                     }
@@ -413,7 +411,7 @@ impl Transport for Knet {
             self.reports.push(Event::Crypto(CryptoPhase::Loaded));
         }
         self.compressor = config.knet.compression.map(Compressor::new);
-        let working = ReachablePeers::new(&self.engine, &self.members);
+        let working = ReachablePeers::new(&self.engine);
         self.sockets.configure(&config, &working, &mut self.transmitter, &mut self.reports);
         self.config = config;
         self.refresh(now);
@@ -421,7 +419,7 @@ impl Transport for Knet {
     }
 
     fn set_members(&mut self, members: &[NodeId]) {
-        members.clone_into(&mut self.members);
+        self.engine.set_members(members);
     }
 
     fn set_reloading(&mut self, reloading: bool) {
