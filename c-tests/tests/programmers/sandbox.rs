@@ -302,6 +302,18 @@ fn a_daemon_that_exits_before_it_is_ready_ends_the_start_even_if_the_caller_bloc
     host.expect_nothing_left();
 }
 
+/// Node 1 usually exits while the sandbox still launches the others, and so before the sandbox waits for any node.
+#[test]
+fn a_daemon_that_exits_at_once_ends_the_start_although_the_others_run() {
+    let host = Host::new();
+    let wrapper = "#!/bin/sh\ncase $3 in *1/corosync.conf) exit 1;; esac\nexec \"$0.real\" \"$@\"";
+    let install = r#"mv "$0" "$0.real" && printf %s "$1" >"$0" && chmod 755 "$0""#;
+    let daemon = host.0.path().join("sbin/evensongd");
+    Program::new("sh").args(["-c", install]).arg(daemon).arg(wrapper).run().expect_success();
+    host.expect("--nodes 8 -- true", 1, "Node 1 has exited");
+    host.expect_nothing_left();
+}
+
 #[test]
 fn sigterm_ends_every_process_of_the_command_before_the_daemons() {
     let host = Host::new();

@@ -2,6 +2,7 @@
 //!
 //! Each daemon starts a sentinel, a helper process that reports to the other nodes when the daemon exits or freezes.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::net::{Ipv4Addr, UdpSocket};
@@ -113,7 +114,8 @@ impl<'a> Cluster<'a> {
             cluster.numbers().try_for_each(|node| cluster.keep_log(node, logs))?;
         }
         cluster.numbers().try_for_each(|node| cluster.launch(node))?;
-        cluster.settle().map(|_| cluster)
+        cluster.settle_nodes(cluster.numbers().collect())?;
+        Ok(cluster)
     }
 
     /// The process ids of the daemons that have not been reaped.
@@ -231,7 +233,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// The nodes whose daemon is running and not paused.
-    fn active(&mut self) -> Vec<u32> {
+    fn active(&mut self) -> BTreeSet<u32> {
         self.numbers().filter(|node| self.process(*node).is_ok_and(|process| !process.is_paused)).collect()
     }
 
@@ -291,15 +293,23 @@ impl<'a> Cluster<'a> {
     }
 
     fn wait_for_join(&mut self, node: u32) -> Result<String, String> {
-        let ring = self.settle()?.into_iter().find(|ring| ring.contains(&node)).unwrap_or_default();
+        let mut nodes = self.active();
+        nodes.insert(node);
+        let ring = self.settle_nodes(nodes)?.into_iter().find(|ring| ring.contains(&node)).unwrap_or_default();
         Ok(format!("Node {node} is in the ring of {}.\n", name_nodes(&ring)))
     }
 
-    /// Tells each active node which packets to drop, waits until the active nodes on each side of a split share a ring,
-    /// and returns those rings.
+    /// As `settle_nodes`, for the active nodes.
     fn settle(&mut self) -> Result<Vec<Vec<u32>>, String> {
-        let (start, active) = (Instant::now(), self.active());
-        let (one, other) = active.into_iter().partition(|node| !self.split_off.contains(node));
+        let active = self.active();
+        self.settle_nodes(active)
+    }
+
+    /// Tells each of the `nodes` which packets to drop, waits until those on each side of a split share a ring, and
+    /// returns those rings. Fails if one of them has exited.
+    fn settle_nodes(&mut self, nodes: BTreeSet<u32>) -> Result<Vec<Vec<u32>>, String> {
+        let start = Instant::now();
+        let (one, other) = nodes.into_iter().partition(|node| !self.split_off.contains(node));
         let rings = Vec::from_iter([one, other].into_iter().filter(|ring: &Vec<u32>| !ring.is_empty()));
         let members = || rings.iter().flat_map(|ring| ring.iter().map(move |node| (*node, ring)));
         for (node, _) in members() {
