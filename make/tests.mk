@@ -142,7 +142,7 @@ test-upgrade: need stage $(addsuffix /built,$(filter $(RELEASE_BUILDS),$(RELEASE
 	done; \
 	echo '== recorded files'; \
 	$(CARGO) test $(SYSTEM_TESTS) --no-fail-fast --test compatibility || status=1; \
-	$(CARGO) test $(SYSTEM_TESTS) --test replica -- release::recorded || status=1; \
+	$(CARGO) test $(SYSTEM_TESTS) --test replica -- recorded:: || status=1; \
 	$(CARGO) test $(UNIT_TESTS) --lib -q -- $(STORED_FILE_TESTS) || status=1; \
 	exit $$status
 

@@ -46,11 +46,11 @@ fn expect_doubt(done: &Finished, file: &Path, words: &str) {
 
 /// Takes a backup of a stopped replica.
 #[track_caller]
-fn backup_stopped(directory: &Path, file: &Path) {
+pub fn backup_stopped(directory: &Path, file: &Path) {
     expect_doubt(&replica("backup", &[directory, file]).run(), file, "no replica runs");
 }
 
-fn restore(file: &Path, directory: &Path, node: u64) -> Finished {
+pub fn restore(file: &Path, directory: &Path, node: u64) -> Finished {
     replica("restore", &[file, directory]).args(["--yes", "--node", &node.to_string()]).run()
 }
 

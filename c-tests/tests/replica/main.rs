@@ -17,6 +17,7 @@ mod lineages;
 mod mistakes;
 mod notes;
 mod operation;
+mod recorded;
 mod release;
 mod restarts;
 mod store;

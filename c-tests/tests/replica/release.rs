@@ -1,5 +1,5 @@
-//! Durable groups of release 0.7.0: their directories open whole, and they upgrade node by node. The ignored tests run
-//! the release's own `store.c` on its own library.
+//! Durable groups of release 0.7.0: their directories open whole, and they upgrade node by node. The tests run the
+//! release's own `store.c` on its own library.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::{Path, PathBuf};
@@ -8,16 +8,13 @@ use std::time::Duration;
 
 use c_tests::compile::{compile_as, Against};
 use c_tests::lab::{Engine, Lab};
-use c_tests::{stage, Program};
+use c_tests::Program;
 
 use crate::lineages::{bring_trial_directory, expect_foreign};
+use crate::recorded::{expect_protection, expect_written_rows, record_if_asked, write_directories};
 use crate::store::*;
-use crate::{cluster, config, ALL, TIMEOUT};
+use crate::{config, ALL, TIMEOUT};
 
-/// If this environment variable names a directory, a test records the release's directories there.
-const RECORD: &str = "EVENSONG_RECORD_FIXTURES";
-const ARCHIVE: &str = "replica-directories.tar.gz";
-const BALLAST: &str = "5000";
 const UNPROTECTED: &str = "not yet protected";
 
 fn release_tree() -> PathBuf {
@@ -53,70 +50,16 @@ fn old_cluster() -> Option<Lab> {
     Some(lab)
 }
 
-/// Lets the release write directories with rows 1 to 5, and kills its replicas. Node 3 has received a snapshot with the
-/// first two rows, and lacks the last one.
-fn write_old_directories(lab: &Lab, directories: &Directories) {
-    let program = |node| old_program(lab, node, &directories.of(node)).args(["-b", BALLAST]);
-    let [mut first, _second, third] = Store::group(ALL.map(program));
-    first.add([1, 2]);
-    third.stop();
-    std::fs::remove_dir_all(directories.of(3)).expect("a directory");
-    let mut third = Store::ready(program(3));
-    third.add([3, 4]);
-    third.stop();
-    first.add([5]);
-}
-
-/// Each majority of those directories must have all rows, before and after they are migrated.
-fn expect_old_rows(lab: &Lab, directories: &Directories) {
-    for nodes in [[2, 3], [1, 3], [1, 2]] {
-        let mut stores = Store::group(nodes.map(|node| directories.program(lab, node)));
-        for store in &mut stores {
-            assert_eq!(store.number("directory"), DIRECTORY_INTACT);
-            assert_eq!(store.ask("ballast"), BALLAST);
-        }
-        expect_no_loss(&mut stores, &[1, 2, 3, 4, 5]);
-    }
-}
-
-#[test]
-fn recorded_directories_open_whole_and_become_protected() {
-    if cfg!(target_endian = "big") {
-        return c_tests::skipped("the recorded snapshots of store.c are little-endian");
-    }
-    let Some(lab) = cluster() else { return };
-    let directories = Directories::new();
-    let archive = stage::root().join("c-tests/fixtures/0.7.0").join(ARCHIVE);
-    Program::new("tar").arg("-xzf").arg(archive).arg("-C").arg(directories.beside("")).run().expect_success();
-    expect_old_rows(&lab, &directories);
-
-    let mut stores = Store::group(ALL.map(|node| directories.program(&lab, node)));
-    stores[0].add([6]);
-    expect_protection(&mut stores);
-    expect_no_loss(&mut stores, &[1, 2, 3, 4, 5, 6]);
-}
-
-#[track_caller]
-fn expect_protection(stores: &mut [Store]) {
-    for store in stores {
-        let is_protected = |status: &Status| status.number("members") == 3 && status.text("remark").is_empty();
-        assert_eq!(store.await_that("the group is protected", is_protected).number("is_durable"), 1);
-    }
-}
-
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn the_directories_of_the_release_open_whole_and_it_refuses_them_afterwards() {
     let Some(lab) = old_cluster() else { return };
     let directories = Directories::new();
-    write_old_directories(&lab, &directories);
-    if let Some(output) = std::env::var_os(RECORD) {
-        let tar = Program::new("tar").arg("-czf").arg(Path::new(&output).join(ARCHIVE));
-        tar.arg("-C").arg(directories.beside("")).args(["node1", "node2", "node3"]).run().expect_success();
-    }
-    expect_old_rows(&lab, &directories);
+    write_directories(&directories, |node| old_program(&lab, node, &directories.of(node)));
+    record_if_asked(&directories);
+    expect_written_rows(&lab, &directories);
     expect_refusal(old_program(&lab, 1, &directories.of(1)), &directories.of(1), "newer format 2");
-    expect_old_rows(&lab, &directories);
+    expect_written_rows(&lab, &directories);
 }
 
 /// Appends further rows through `writer` while `step` runs. Every update must succeed.

@@ -33,7 +33,7 @@ fn an_old_report_opens_with_all_its_results() {
 #[test]
 fn the_published_report_of_each_later_release_opens_with_all_its_rows() {
     let directory = tempfile::tempdir().expect("a directory");
-    for release in ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"] {
+    for release in ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"] {
         let packed = stage::root().join(format!("c-tests/fixtures/bench/{release}.json.gz"));
         let json = Program::new("gzip").arg("-dc").arg(packed).run().expect_success().stdout.clone();
         let path = directory.path().join(release);
