@@ -214,7 +214,7 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %{_mandir}/man3/*
 
 %changelog
-* Sat Jan 09 2027 evensong developers <maintainers@evensong.example> - 0.8.0-1
+* Sun Jan 10 2027 evensong developers <maintainers@evensong.example> - 0.8.0-1
 - See CHANGELOG.md.
 
 * Tue Jan 05 2027 evensong developers <maintainers@evensong.example> - 0.7.0-1
