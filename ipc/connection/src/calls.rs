@@ -107,9 +107,7 @@ fn wait_for_reply(channel: &Channel, number: u32, deadline: Deadline) -> Result<
         }
         futex_wait(seq, now, LIVENESS_INTERVAL);
         if !is_answered(seq.load(Ordering::Acquire), number) {
-            if !channel.check_alive() {
-                return Err(Status::Library);
-            }
+            channel.repeat_wake_up()?;
             // Timing out is safe: a late reply carries this call's number, so the next call cannot mistake it for its
             // own.
             deadline.check()?;

@@ -128,6 +128,20 @@ impl Channel {
         }
     }
 
+    /// Wakes the daemon after a call has waited for it in vain, and fails if the connection has ended.
+    ///
+    /// Only the caller that finds the daemon asleep wakes it, and later callers rely on that one. But it may never get
+    /// to send its wake-up: this call may be in a signal handler that has interrupted it, or it may be a forked process
+    /// that was killed.
+    #[cold]
+    pub fn repeat_wake_up(&self) -> Result<(), Status> {
+        if !self.check_alive() {
+            return Err(Status::Library);
+        }
+        self.wake_daemon();
+        Ok(())
+    }
+
     /// Ends the connection and wakes the threads that poll it.
     pub fn shut_down(&self) {
         self.set_disconnected();

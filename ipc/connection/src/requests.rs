@@ -143,7 +143,7 @@ impl RequestQueue {
     pub fn send_blocking(&self, channel: &Channel, request: Request<'_>, deadline: Deadline) -> Result<(), Status> {
         while !self.try_send(channel, request)? {
             wait_for_space(channel, LIVENESS_INTERVAL);
-            channel.check_alive().then_some(()).ok_or(Status::Library)?;
+            channel.repeat_wake_up()?;
             deadline.check()?;
         }
         Ok(())
