@@ -81,7 +81,10 @@ static void rounds(const char *title, void (*busy)(void))
 			busy();
 		}
 		waitpid(child, &status, 0);
-		odd += !WIFEXITED(status) || WEXITSTATUS(status) != 7;
+		if (!WIFEXITED(status) || WEXITSTATUS(status) != 7) {
+			fprintf(stderr, "%s, round %d: wait status %#x\n", title, i, (unsigned int)status);
+			odd++;
+		}
 	}
 	printf("ended otherwise: %d\n", odd);
 }

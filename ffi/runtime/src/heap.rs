@@ -94,11 +94,6 @@ thread_local! {
     static IS_PREPARED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether [`prepare_thread`] has succeeded on this thread.
-pub(crate) fn is_thread_prepared() -> bool {
-    IS_PREPARED.get()
-}
-
 /// Must precede the use of the library's thread-local variable that has a destructor. glibc allocates a record for the
 /// destructor at a thread's first use, and aborts if it cannot.
 #[inline]

@@ -16,6 +16,7 @@ mod numbering;
 mod reserve;
 mod slots;
 mod sys;
+mod thread_exit;
 
 pub use forward::Successor;
 pub use guard::{catch_panics, guard};

@@ -18,7 +18,8 @@ use std::thread::LocalKey;
 
 use evensong_proto::Status;
 
-use crate::{catch_panics, heap};
+use crate::catch_panics;
+use crate::thread_exit::at_thread_exit;
 
 /// This many displaced calls of one [`Owner`] are kept, whatever their size.
 const KEPT_CALLS: usize = 16;
@@ -57,7 +58,8 @@ struct Slot<T> {
     is_displaced: bool,
 }
 
-/// The slots of one thread. Each library keeps this in a `thread_local`.
+/// The slots of one thread. Each library keeps this in a `thread_local`. It has no destructor, because a signal handler
+/// that finalizes a handle reads it (see `thread_exit.rs`).
 pub struct DispatchSlots<T: SlotState>(RefCell<SlotList<T>>);
 
 struct SlotList<T> {
@@ -131,6 +133,19 @@ impl<T: SlotState> SlotList<T> {
         self.all.push(slot);
         Active { slot, ticket }
     }
+
+    /// Abandons the unfinished calls of a thread that is exiting, and frees its slots.
+    fn release(&mut self) {
+        // A forked child leaves the cleanup to its exit, because a lock may belong to a thread that it lacks.
+        if self.process != std::process::id() {
+            return;
+        }
+        self.unfinished().for_each(|slot| slot.state.abandon());
+        for slot in std::mem::take(&mut *self.all) {
+            // SAFETY: the slot is a leaked box, and the thread that used it is exiting.
+            drop(unsafe { Box::from_raw(slot.as_ptr()) });
+        }
+    }
 }
 
 impl<T: SlotState> Default for DispatchSlots<T> {
@@ -142,15 +157,17 @@ impl<T: SlotState> Default for DispatchSlots<T> {
 impl<T: SlotState> DispatchSlots<T> {
     /// Creates an empty set of slots.
     pub const fn new() -> DispatchSlots<T> {
+        const { assert!(!std::mem::needs_drop::<DispatchSlots<T>>()) };
         DispatchSlots(RefCell::new(SlotList { process: 0, last_ticket: 0, all: ManuallyDrop::new(Vec::new()) }))
     }
 
-    /// Runs `action` on this thread's slots, unless the thread has never dispatched, is exiting, or is in a signal
-    /// handler that has interrupted a change of the slots.
+    /// Runs `action` on this thread's slots, unless a signal handler has interrupted a change of the slots.
     fn with_list(slots: &'static LocalKey<DispatchSlots<T>>, action: impl FnOnce(&mut SlotList<T>)) {
-        if heap::is_thread_prepared() {
-            let _ = slots.try_with(|slots| slots.0.try_borrow_mut().map(|mut list| action(&mut list)));
-        }
+        slots.with(|slots| {
+            if let Ok(mut list) = slots.0.try_borrow_mut() {
+                action(&mut list);
+            }
+        });
     }
 
     /// Visits this thread's unfinished calls. The second argument says whether the call is displaced.
@@ -161,21 +178,6 @@ impl<T: SlotState> DispatchSlots<T> {
     /// Applies the limit of finalized handles, after this thread has finalized one.
     pub(crate) fn trim_finalized(slots: &'static LocalKey<DispatchSlots<T>>) {
         Self::with_list(slots, |list| list.trim(Owner::Finalized));
-    }
-}
-
-impl<T: SlotState> Drop for DispatchSlots<T> {
-    fn drop(&mut self) {
-        let list = self.0.get_mut();
-        // A forked child leaves the cleanup to its exit, because a lock may belong to a thread that it lacks.
-        if list.all.is_empty() || list.process != std::process::id() {
-            return;
-        }
-        list.unfinished().for_each(|slot| slot.state.abandon());
-        for slot in std::mem::take(&mut *list.all) {
-            // SAFETY: the slot is a leaked box, and the thread that used it is exiting.
-            drop(unsafe { Box::from_raw(slot.as_ptr()) });
-        }
     }
 }
 
@@ -192,27 +194,24 @@ impl<T: SlotState + 'static> Active<T> {
         slots: &'static LocalKey<DispatchSlots<T>>,
         state: impl FnOnce() -> Result<T, Status> + Copy,
     ) -> Result<Active<T>, Status> {
-        heap::prepare_thread()?;
         let mut begun = Err(Status::Library);
         // The address of `begun` identifies the caller's frame, because its offset from that frame is constant.
         let frame = (&raw const begun).addr();
         catch_panics(|| {
-            let in_slot = slots.try_with(|slots| match slots.0.try_borrow_mut() {
-                Ok(mut list) => state().map(|state| list.put(state, frame)),
-                // A signal handler has interrupted this thread while it was modifying the slots.
-                Err(_) => Err(Status::TryAgain),
+            begun = slots.with(|own| {
+                // This fails if a signal handler has interrupted this thread while it was modifying the slots.
+                let mut list = own.0.try_borrow_mut().map_err(|_| Status::TryAgain)?;
+                // The state pins its handle, and so comes before any allocation. A signal handler that finalizes the
+                // handle would otherwise free it in the middle of `malloc`.
+                let state = state()?;
+                if list.all.is_empty() {
+                    at_thread_exit(move || DispatchSlots::with_list(slots, SlotList::release))?;
+                }
+                Ok(list.put(state, frame))
             });
-            begun = in_slot.unwrap_or_else(|_| state().map(Active::leak));
             Status::Ok
         });
         begun
-    }
-
-    /// A thread may still dispatch while it exits, after its slots are destroyed.
-    #[cold]
-    fn leak(state: T) -> Active<T> {
-        let slot = Box::new(Slot { state, ticket: 1, frame: 0, is_displaced: false });
-        Active { slot: NonNull::from(Box::leak(slot)), ticket: 1 }
     }
 
     /// The state of the call, or `None` if the call has been abandoned.
@@ -226,12 +225,12 @@ impl<T: SlotState + 'static> Active<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::rc::Rc;
+    use std::sync::Arc;
 
     use super::*;
 
     /// A call that is unfinished as long as it holds its reference.
-    struct Call(Option<Rc<()>>, Owner, usize);
+    struct Call(Option<Arc<()>>, Owner, usize);
 
     impl SlotState for Call {
         fn is_over(&self) -> bool {
@@ -252,7 +251,7 @@ mod tests {
     }
 
     fn put(slots: &DispatchSlots<Call>, owner: Owner, size: usize, frame: usize) -> Active<Call> {
-        slots.0.borrow_mut().put(Call(Some(Rc::new(())), owner, size), frame)
+        slots.0.borrow_mut().put(Call(Some(Arc::new(())), owner, size), frame)
     }
 
     fn intact(calls: &mut [Active<Call>]) -> Vec<usize> {
@@ -260,14 +259,30 @@ mod tests {
     }
 
     #[test]
-    fn a_finished_call_frees_its_slot_and_the_threads_exit_ends_the_others() {
+    fn a_finished_call_frees_its_slot() {
         let slots = DispatchSlots::new();
-        let [mut first, mut second] = [2, 1].map(|frame| put(&slots, Owner::Handle(1), 0, frame));
+        let [mut first, _second] = [2, 1].map(|frame| put(&slots, Owner::Handle(1), 0, frame));
         first.state().expect("it is intact").0 = None;
         assert_eq!(put(&slots, Owner::Handle(1), 0, 2).slot, first.slot);
-        let reference = Rc::downgrade(second.state().and_then(|call| call.0.as_ref()).expect("it is unfinished"));
-        drop(slots);
-        assert!(reference.upgrade().is_none());
+    }
+
+    #[test]
+    fn the_exit_of_a_thread_ends_its_calls_in_every_set_of_slots() {
+        thread_local! {
+            static FIRST: DispatchSlots<Call> = const { DispatchSlots::new() };
+            static SECOND: DispatchSlots<Call> = const { DispatchSlots::new() };
+        }
+        let reference = Arc::new(());
+        let shared = Arc::clone(&reference);
+        let thread = std::thread::spawn(move || {
+            for slots in [&FIRST, &SECOND, &FIRST] {
+                let call = || Ok(Call(Some(Arc::clone(&shared)), Owner::Handle(1), 0));
+                assert!(Active::begin(slots, call).is_ok());
+            }
+            assert_eq!(Arc::strong_count(&shared), 5);
+        });
+        thread.join().expect("no panic");
+        assert_eq!(Arc::strong_count(&reference), 1);
     }
 
     #[test]
