@@ -130,15 +130,15 @@ impl Channel {
 
     /// Wakes the daemon after a call has waited for it in vain, and fails if the connection has ended.
     ///
-    /// Only the caller that finds the daemon asleep wakes it, and later callers rely on that one. But it may never get
-    /// to send its wake-up: this call may be in a signal handler that has interrupted it, or it may be a forked process
-    /// that was killed.
+    /// Only the caller that finds the daemon asleep wakes it, and later callers rely on that one. But if a signal handler
+    /// has interrupted it before the wake-up, the handler's own call would wait forever.
     #[cold]
     pub fn repeat_wake_up(&self) -> Result<(), Status> {
         if !self.check_alive() {
             return Err(Status::Library);
         }
-        self.wake_daemon();
+        // The caller repeats this for as long as it waits, so a failure must neither delay it nor end the connection.
+        let _ = sys::send(self.fd(), b".");
         Ok(())
     }
 
