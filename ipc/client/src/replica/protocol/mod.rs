@@ -543,6 +543,9 @@ impl<T> Protocol<T> {
             is_overruled = own_loss.is_some();
             losses.extend(own_loss);
         }
+        if losses.is_empty() {
+            losses.extend(view.foreign_loss(&self.reporter.vouched(&self.ledger)));
+        }
         if !losses.is_empty() && self.saving.is_some() {
             self.phase = Phase::Deferred(view);
             return Ok(());

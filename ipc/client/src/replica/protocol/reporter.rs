@@ -7,7 +7,7 @@ use super::ledger::Ledger;
 use super::view::View;
 use crate::replica::model::report::{Rank, Report};
 use crate::replica::model::work::Standing;
-use crate::replica::public::Epoch;
+use crate::replica::public::{Epoch, Version};
 use crate::Member;
 
 /// `Report` explains the fields.
@@ -18,7 +18,8 @@ pub struct Reporter {
     program: u32,
     last_epoch: Epoch,
     last_history: u64,
-    witnessed: Option<Rank>,
+    /// The rank and the version of that base.
+    witnessed: Option<(Rank, Version)>,
     waived: Option<BTreeSet<u32>>,
 }
 
@@ -70,7 +71,7 @@ impl Reporter {
     pub fn on_view(&mut self, view: &View, me: Member) {
         self.waived = None;
         // Another replica of its node may go on to acknowledge more than the base has.
-        self.witnessed = if view.counts(me) { Some(view.base()) } else { None };
+        self.witnessed = if view.counts(me) { Some((view.base(), view.base_version().clone())) } else { None };
         self.last_history = view.history();
         self.use_up_epoch(view.epoch());
     }
@@ -90,11 +91,20 @@ impl Reporter {
         ledger.promise(self.last_epoch, self.last_history);
     }
 
+    /// The versions for which its report vouches: that of its log, and the base of its last view.
+    pub fn vouched(&self, ledger: &Ledger) -> Vec<Version> {
+        let mut versions = vec![ledger.log().version(ledger.rank_to_report().position.index)];
+        if let Some((_, base)) = &self.witnessed {
+            versions.push(base.clone());
+        }
+        versions
+    }
+
     pub fn report(&self, ledger: &Ledger, cluster: &Cluster) -> Report {
         let rank = ledger.rank_to_report();
         Report {
             rank,
-            witnessed: self.witnessed,
+            witnessed: self.witnessed.as_ref().map(|(rank, _)| *rank),
             nodes: cluster.nodes,
             incarnation: self.incarnation,
             started: self.started,

@@ -238,6 +238,11 @@ impl Version {
         self.tips().any(|tip| tip.written == other.last_written().written)
     }
 
+    /// Whether this version has passed through the history of the last update of `other`.
+    pub(crate) fn descends_from(&self, other: &Version) -> bool {
+        self.tips().any(|tip| tip.history == other.last_written().history)
+    }
+
     fn tips(&self) -> impl Iterator<Item = &Tip> {
         self.ancestors.iter().chain([&self.tip])
     }

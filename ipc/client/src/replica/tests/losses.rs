@@ -104,6 +104,69 @@ fn the_later_history_wins_whatever_its_ring_numbers_and_the_other_side_is_told()
     assert_eq!((world.histories(), discarders(&world)), ([&later[..]].into(), [0].into()));
 }
 
+/// All nodes but the last have begun a history that the last does not know. It has the lower id, because their clocks are
+/// behind.
+fn beside_a_later_clock(nodes: u32) -> World {
+    let mut world = World::new(1, nodes as usize);
+    assert!(world.update(0));
+    world.allows_loss = true;
+    for _ in 0..10 {
+        world.split(&vec![1; nodes as usize]);
+    }
+    let last = nodes - 1;
+    world.split(&Vec::from_iter((0..nodes).map(|node| u64::from(node == last))));
+    world.wipe(&Vec::from_iter(0..last));
+    world.settle();
+    let history = |node| world.processes[&world.on(node)].current.version.history();
+    assert!(history(0) < history(last));
+    world
+}
+
+/// Joins the remaining nodes, and checks that the state of the last prevails, and that `witness` is told of the loss.
+fn assert_told_when_the_earlier_history_prevails(mut world: World, witness: u32) {
+    assert!(world.processes[&world.on(witness)].current.state.bytes.is_empty());
+    let nodes = world.nodes();
+    let earlier = world.processes[&world.on(nodes as u32 - 1)].current.state.bytes.clone();
+    world.split(&vec![1; nodes]);
+    assert_eq!(world.histories(), [&earlier[..]].into());
+    assert_eq!(told(&world, |loss| matches!(loss, Loss::Restarts { absent: 1, .. })), [witness].into());
+}
+
+#[test]
+fn an_acknowledged_update_is_not_dropped_silently_because_the_replica_has_yet_to_apply_it() {
+    let mut world = beside_a_later_clock(3);
+    let (writer, follower) = (world.on(0), world.on(1));
+    let before = world.succeeded.len();
+    world.submit(writer, vec![9, 0, 0, 0], 9, None);
+    world.run(writer, usize::MAX, usize::MAX);
+    world.order(writer);
+    world.run(follower, usize::MAX, usize::MAX);
+    world.carry_notes();
+    world.order(follower);
+    // The writer ends before the follower learns that the update is committed.
+    world.run(writer, usize::MAX, usize::MAX);
+    assert_eq!(world.succeeded.len(), before + 1);
+    world.end(0);
+    assert_told_when_the_earlier_history_prevails(world, 1);
+}
+
+#[test]
+fn updates_are_not_dropped_silently_because_a_restarted_replica_has_yet_to_receive_them() {
+    let mut world = beside_a_later_clock(4);
+    assert!(world.update(0));
+    world.restart(2);
+    // The new replica enters a view, whose other members end before it has a snapshot.
+    let members = [0, 1, 2].map(|node| world.on(node));
+    for member in members {
+        world.run(member, usize::MAX, usize::MAX);
+        world.order(member);
+    }
+    world.run(members[2], usize::MAX, usize::MAX);
+    world.end(0);
+    world.restart(1);
+    assert_told_when_the_earlier_history_prevails(world, 2);
+}
+
 #[test]
 fn a_survivor_that_is_merely_behind_is_not_told_that_it_discards_updates() {
     let (mut world, _) = written();

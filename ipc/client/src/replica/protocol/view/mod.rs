@@ -165,6 +165,10 @@ impl View {
         self.base
     }
 
+    pub fn base_version(&self) -> &Version {
+        &self.base_version
+    }
+
     /// Whether each participant that counts has a directory and a node of its own.
     pub fn is_durable(&self) -> bool {
         self.keeping == Keeping::Directories
@@ -206,9 +210,27 @@ impl View {
             return Some(Loss::Recovered { from: self.base_version.clone() });
         }
         if self.base_version.has_real_updates() {
-            return Some(Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent });
+            return Some(self.restart());
         }
         Some(Loss::StartsEmpty { absent: self.terms.absent })
+    }
+
+    fn restart(&self) -> Loss {
+        Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent }
+    }
+
+    /// The possible loss that only a participant with these `vouched` versions knows of.
+    ///
+    /// The guarantee covers the history of the base and those from which it descends. If clocks differ, the base can
+    /// prevail over a history that began later, after a loss. Updates of that history may have succeeded although this
+    /// participant has not applied them, and it may be the only one left that knows of them. A group with a charter
+    /// ranks its logs without clocks (see `lineage`).
+    pub fn foreign_loss(&self, vouched: &[Version]) -> Option<Loss> {
+        if self.durable().is_some() {
+            return None;
+        }
+        let is_foreign = |version: &Version| version.has_real_updates() && !self.base_version.descends_from(version);
+        vouched.iter().any(is_foreign).then(|| self.restart())
     }
 
     /// The loss of updates that a participant suffers when a snapshot replaces its `own` state, if it loses any.
