@@ -32,7 +32,7 @@ pub struct Ledger {
     /// Whether the log comes from a view in which this replica did not count.
     is_bystander: bool,
     register: Option<Register>,
-    /// Whether the current view lacks updates that this replica has applied.
+    /// Whether the current view lacks updates that this replica has applied, or that may have succeeded.
     is_overruled: bool,
     directory: Option<Directory>,
 }

@@ -537,15 +537,13 @@ impl<T> Protocol<T> {
             return Err(Error::TooOld { group: view.program(), own: self.reporter.program() });
         }
         let mut losses = Vec::from_iter(view.shared_loss());
-        let mut is_overruled = false;
-        if !self.ledger.log().contains(view.base().position) {
-            let own_loss = view.loss_of(self.me, self.version());
-            is_overruled = own_loss.is_some();
-            losses.extend(own_loss);
+        let replaces_log = !self.ledger.log().contains(view.base().position);
+        let mut own_loss = if replaces_log { view.loss_of(self.me, self.version()) } else { None };
+        if own_loss.is_none() && losses.is_empty() {
+            own_loss = self.reporter.foreign_loss(&view, &self.ledger);
         }
-        if losses.is_empty() {
-            losses.extend(view.foreign_loss(&self.reporter.vouched(&self.ledger)));
-        }
+        let is_overruled = replaces_log && own_loss.is_some();
+        losses.extend(own_loss);
         if !losses.is_empty() && self.saving.is_some() {
             self.phase = Phase::Deferred(view);
             return Ok(());

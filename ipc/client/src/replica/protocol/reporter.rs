@@ -7,7 +7,7 @@ use super::ledger::Ledger;
 use super::view::View;
 use crate::replica::model::report::{Rank, Report};
 use crate::replica::model::work::Standing;
-use crate::replica::public::{Epoch, Version};
+use crate::replica::public::{Epoch, Loss, Version};
 use crate::Member;
 
 /// `Report` explains the fields.
@@ -20,6 +20,8 @@ pub struct Reporter {
     last_history: u64,
     /// The rank and the version of that base.
     witnessed: Option<(Rank, Version)>,
+    /// The last history that the replica has seen begin with a loss. No report has it.
+    restarted: Option<u64>,
     waived: Option<BTreeSet<u32>>,
 }
 
@@ -34,6 +36,7 @@ impl Reporter {
             last_epoch,
             last_history: 0,
             witnessed: None,
+            restarted: None,
             waived: None,
         }
     }
@@ -73,6 +76,9 @@ impl Reporter {
         // Another replica of its node may go on to acknowledge more than the base has.
         self.witnessed = if view.counts(me) { Some((view.base(), view.base_version().clone())) } else { None };
         self.last_history = view.history();
+        if view.shared_loss().is_some() {
+            self.restarted = Some(view.history());
+        }
         self.use_up_epoch(view.epoch());
     }
 
@@ -91,13 +97,14 @@ impl Reporter {
         ledger.promise(self.last_epoch, self.last_history);
     }
 
-    /// The versions for which its report vouches: that of its log, and the base of its last view.
-    pub fn vouched(&self, ledger: &Ledger) -> Vec<Version> {
-        let mut versions = vec![ledger.log().version(ledger.rank_to_report().position.index)];
+    /// The loss that only this replica knows of, if `view` may lack updates for which its report has vouched. Those are
+    /// the updates of its log, and of the base of its last view.
+    pub fn foreign_loss(&self, view: &View, ledger: &Ledger) -> Option<Loss> {
+        let mut vouched = vec![ledger.log().version(ledger.rank_to_report().position.index)];
         if let Some((_, base)) = &self.witnessed {
-            versions.push(base.clone());
+            vouched.push(base.clone());
         }
-        versions
+        view.foreign_loss(&vouched, self.restarted)
     }
 
     pub fn report(&self, ledger: &Ledger, cluster: &Cluster) -> Report {

@@ -238,8 +238,12 @@ impl Version {
         self.tips().any(|tip| tip.written == other.last_written().written)
     }
 
-    /// Whether this version has passed through the history of the last update of `other`.
+    /// Whether this version has passed through the history of the last update of `other`. An update of an unknown
+    /// history may belong to any.
     pub(crate) fn descends_from(&self, other: &Version) -> bool {
+        if !other.has_known_history() || other.last_update() <= self.last_update_of_unknown_history() {
+            return true;
+        }
         self.tips().any(|tip| tip.history == other.last_written().history)
     }
 
@@ -349,6 +353,16 @@ mod tests {
             [&initial(), &early, &fork, &idle, &late].map(|it| branch.includes(it)),
             [true, true, true, true, false]
         );
+    }
+
+    #[test]
+    fn a_version_descends_from_its_ancestors_and_from_updates_of_an_unknown_history() {
+        let trunk = view(&initial(), 2, 4, &[1]);
+        let branch = view(&trunk, 3, 8, &[2]);
+        let sibling = view(&trunk, 4, 8, &[3]);
+        let unknown = Version::at(Position { index: 9, digest: 1 });
+        assert_eq!([&trunk, &branch, &unknown, &sibling].map(|it| branch.descends_from(it)), [true, true, true, false]);
+        assert!(view(&unknown, 5, 4, &[4]).descends_from(&sibling));
     }
 
     #[test]

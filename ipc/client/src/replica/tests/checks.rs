@@ -25,6 +25,12 @@ impl World {
         let process = self.processes.get_mut(&member).expect("a process");
         for loss in process.losses.try_iter() {
             trace::record_text("loss", &[member.pid.into()], &loss);
+            // The first start is a loss too. If its history has ended without a committed update, a replica that has
+            // logged one cannot tell the next history from an earlier one that a wrong clock has let prevail.
+            let doubts_first_update = matches!(&loss, Loss::Restarts { from, .. } if self.first_history.is_some_and(|first| from.origin() != Some(first)));
+            if !self.allows_loss && doubts_first_update && process.current.state.bytes.is_empty() {
+                continue;
+            }
             assert!(self.allows_loss, "a loss was reported although the faults permit none: {loss}");
             process.is_warned |= matches!(loss, Loss::Discards { .. });
             let nodes = BTreeSet::from_iter(process.protocol.members().map(|id| id.node));

@@ -104,12 +104,26 @@ fn the_later_history_wins_whatever_its_ring_numbers_and_the_other_side_is_told()
     assert_eq!((world.histories(), discarders(&world)), ([&later[..]].into(), [0].into()));
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Start {
+    Empty,
+    /// From a saved copy that is older than the history of the last node.
+    FromEarlierHistory,
+}
+
 /// All nodes but the last have begun a history that the last does not know. It has the lower id, because their clocks are
 /// behind.
-fn beside_a_later_clock(nodes: u32) -> World {
+fn beside_a_later_clock(nodes: u32, start: Start) -> World {
     let mut world = World::new(1, nodes as usize);
     assert!(world.update(0));
     world.allows_loss = true;
+    if start == Start::FromEarlierHistory {
+        for node in 0..nodes {
+            world.save(world.on(node));
+        }
+        world.wipe(&Vec::from_iter(0..nodes));
+        assert!(world.update(0));
+    }
     for _ in 0..10 {
         world.split(&vec![1; nodes as usize]);
     }
@@ -124,35 +138,40 @@ fn beside_a_later_clock(nodes: u32) -> World {
 
 /// Joins the remaining nodes, and checks that the state of the last prevails, and that `witness` is told of the loss.
 fn assert_told_when_the_earlier_history_prevails(mut world: World, witness: u32) {
-    assert!(world.processes[&world.on(witness)].current.state.bytes.is_empty());
+    let own = &world.processes[&world.on(witness)].current.state.bytes;
+    assert!(world.applied.starts_with(own), "the witness has applied nothing of the later history");
     let nodes = world.nodes();
     let earlier = world.processes[&world.on(nodes as u32 - 1)].current.state.bytes.clone();
+    let before = world.losses.len();
     world.split(&vec![1; nodes]);
     assert_eq!(world.histories(), [&earlier[..]].into());
-    assert_eq!(told(&world, |loss| matches!(loss, Loss::Restarts { absent: 1, .. })), [witness].into());
+    let losses = &world.losses[before..];
+    assert!(matches!(losses, [(member, Loss::Restarts { absent: 1, .. })] if member.node == witness), "{losses:?}");
 }
 
 #[test]
 fn an_acknowledged_update_is_not_dropped_silently_because_the_replica_has_yet_to_apply_it() {
-    let mut world = beside_a_later_clock(3);
-    let (writer, follower) = (world.on(0), world.on(1));
-    let before = world.succeeded.len();
-    world.submit(writer, vec![9, 0, 0, 0], 9, None);
-    world.run(writer, usize::MAX, usize::MAX);
-    world.order(writer);
-    world.run(follower, usize::MAX, usize::MAX);
-    world.carry_notes();
-    world.order(follower);
-    // The writer ends before the follower learns that the update is committed.
-    world.run(writer, usize::MAX, usize::MAX);
-    assert_eq!(world.succeeded.len(), before + 1);
-    world.end(0);
-    assert_told_when_the_earlier_history_prevails(world, 1);
+    for start in [Start::Empty, Start::FromEarlierHistory] {
+        let mut world = beside_a_later_clock(3, start);
+        let (writer, follower) = (world.on(0), world.on(1));
+        let before = world.succeeded.len();
+        world.submit(writer, vec![9, 0, 0, 0], 9, None);
+        world.run(writer, usize::MAX, usize::MAX);
+        world.order(writer);
+        world.run(follower, usize::MAX, usize::MAX);
+        world.carry_notes();
+        world.order(follower);
+        // The writer ends before the follower learns that the update is committed.
+        world.run(writer, usize::MAX, usize::MAX);
+        assert_eq!(world.succeeded.len(), before + 1);
+        world.end(0);
+        assert_told_when_the_earlier_history_prevails(world, 1);
+    }
 }
 
 #[test]
 fn updates_are_not_dropped_silently_because_a_restarted_replica_has_yet_to_receive_them() {
-    let mut world = beside_a_later_clock(4);
+    let mut world = beside_a_later_clock(4, Start::Empty);
     assert!(world.update(0));
     world.restart(2);
     // The new replica enters a view, whose other members end before it has a snapshot.
@@ -165,6 +184,38 @@ fn updates_are_not_dropped_silently_because_a_restarted_replica_has_yet_to_recei
     world.end(0);
     world.restart(1);
     assert_told_when_the_earlier_history_prevails(world, 2);
+}
+
+#[test]
+fn a_history_that_only_a_minority_has_entered_cannot_overrule_the_majority() {
+    let mut world = World::new(1, 5);
+    world.allows_loss = true;
+    world.split(&[1, 2, 2, 2, 2]);
+    world.wipe(&[1, 2, 3, 4]);
+    assert!(world.update(1));
+    world.allows_loss = false;
+
+    // Node 0 has been in another history, so its return begins a new one. Only nodes 0 and 1 receive its report.
+    world.form_rings(vec![1; 5]);
+    let members = [1, 2, 3, 4, 0].map(|node| world.on(node));
+    for member in &members[..4] {
+        world.run(*member, usize::MAX, usize::MAX);
+        world.order(*member);
+    }
+    let minority = [world.on(0), world.on(1)];
+    world.submit(minority[1], vec![99, 0, 0, 0], 99, None);
+    for member in minority.repeat(5) {
+        world.run(member, usize::MAX, usize::MAX);
+        for message in std::mem::take(&mut world.process(member).sent) {
+            world.deliver(&minority, &Delivery::Message(member, message));
+        }
+    }
+
+    world.split(&[1, 1, 2, 2, 2]);
+    assert!(world.update(2));
+    let committed = world.processes[&world.on(2)].current.state.bytes.clone();
+    world.split(&[1; 5]);
+    assert!(world.histories().iter().all(|state| state.starts_with(&committed)));
 }
 
 #[test]

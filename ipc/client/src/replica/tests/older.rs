@@ -60,6 +60,29 @@ impl Release {
     }
 }
 
+/// In memory, the earlier releases neither send promises nor wait for any.
+impl World {
+    fn omits_promises(&self, member: Member) -> bool {
+        self.started[&member] != Release::Current && self.hosts.directories == Directories::None
+    }
+
+    pub fn is_unsent_promise(&self, delivery: &Delivery) -> bool {
+        let Delivery::Message(sender, bytes) = delivery else { return false };
+        self.omits_promises(*sender) && matches!(Frame::decode(bytes), Some(Frame::Promise))
+    }
+
+    /// The promises that establish a view at once, in case `delivery` lets `receiver` enter one.
+    pub fn assumed_promises(&self, receiver: Member, delivery: &Delivery) -> Vec<Delivery> {
+        let Delivery::Message(_, bytes) = delivery else { return Vec::new() };
+        if !self.omits_promises(receiver) || !matches!(Frame::decode(bytes), Some(Frame::Report(_) | Frame::Close)) {
+            return Vec::new();
+        }
+        let mut promise = Vec::new();
+        Frame::Promise.encode(Audience::All, &mut promise);
+        self.started.keys().map(|member| Delivery::Message(*member, promise.clone())).collect()
+    }
+}
+
 fn restart_as(world: &mut World, node: u32, release: Release) {
     world.releases.insert(node, release);
     world.end(node);

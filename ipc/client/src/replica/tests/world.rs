@@ -116,6 +116,8 @@ pub struct World {
     /// Whether an operator has made a mistake that the present replicas may be unable to recognize. A history can then
     /// fork, and only the replicas that have applied its lost branch can report that.
     pub may_fork: bool,
+    /// The history that `start_for_the_first_time` has begun.
+    pub first_history: Option<u64>,
     /// The nodes whose directories were refused, and the errors.
     pub refusals: Vec<(u32, String)>,
     pub nodelists: Nodelists,
@@ -183,6 +185,7 @@ impl World {
         self.settle();
         self.allows_loss = false;
         self.losses.clear();
+        self.first_history = self.processes.values().next().map(|process| process.current.version.history());
     }
 
     pub fn vacant(seed: u64, nodes: usize, directories: Directories) -> World {
@@ -192,6 +195,7 @@ impl World {
             allows_loss: false,
             has_rivals: false,
             may_fork: false,
+            first_history: None,
             refusals: Vec::new(),
             nodelists: Nodelists::new(nodes),
             hosts: Hosts::new(directories),
@@ -255,7 +259,13 @@ impl World {
                     continue;
                 }
             }
-            self.process(*member).events.push_back(delivery);
+            if self.is_unsent_promise(&delivery) {
+                continue;
+            }
+            let promises = self.assumed_promises(*member, &delivery);
+            let events = &mut self.process(*member).events;
+            events.push_back(delivery);
+            events.extend(promises);
         }
     }
 

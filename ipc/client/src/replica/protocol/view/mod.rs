@@ -174,9 +174,11 @@ impl View {
         self.keeping == Keeping::Directories
     }
 
-    /// Whether its participants must promise its epoch. That is so if any of them can outlive a restart.
+    /// Whether its participants must promise its epoch. That is so if any of them can outlive a restart, and if the view
+    /// starts a history. The first update of that history outranks all of earlier ones, even if it is never committed,
+    /// so a majority must know that those have ended.
     pub fn needs_promises(&self) -> bool {
-        self.keeping != Keeping::Memory
+        self.keeping != Keeping::Memory || self.history() != self.base_version.history()
     }
 
     /// The sets of a log that ends at its base.
@@ -219,18 +221,25 @@ impl View {
         Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent }
     }
 
-    /// The possible loss that only a participant with these `vouched` versions knows of.
+    /// The possible loss that only a participant with these `vouched` versions knows of. `restarted` is the last history
+    /// that it has seen begin with a loss.
     ///
-    /// The guarantee covers the history of the base and those from which it descends. If clocks differ, the base can
-    /// prevail over a history that began later, after a loss. Updates of that history may have succeeded although this
-    /// participant has not applied them, and it may be the only one left that knows of them. A group with a charter
-    /// ranks its logs without clocks (see `lineage`).
-    pub fn foreign_loss(&self, vouched: &[Version]) -> Option<Loss> {
-        if self.durable().is_some() {
+    /// A history that began with a loss has never met the one that it replaces, which can prevail if clocks differ. The
+    /// guarantee of that view does not cover the updates of the later history. They may have succeeded although this
+    /// participant has not applied them, and it may be the only one left that knows of them. A base with a charter is
+    /// chosen without clocks (see `lineage`).
+    pub fn foreign_loss(&self, vouched: &[Version], restarted: Option<u64>) -> Option<Loss> {
+        if self.base_charter.is_some() {
             return None;
         }
-        let is_foreign = |version: &Version| version.has_real_updates() && !self.base_version.descends_from(version);
-        vouched.iter().any(is_foreign).then(|| self.restart())
+        for version in vouched {
+            let began_with_loss =
+                version.origin() != self.base_version.origin() || Some(version.history()) == restarted;
+            if began_with_loss && version.has_real_updates() && !self.base_version.descends_from(version) {
+                return Some(self.restart());
+            }
+        }
+        None
     }
 
     /// The loss of updates that a participant suffers when a snapshot replaces its `own` state, if it loses any.
