@@ -149,6 +149,8 @@ fn after_any_loss_of_directories_an_update_survives_or_the_application_is_told()
         for _ in 0..STEPS {
             world.step();
         }
+        // The only protected directory may belong to a replica that is not running.
+        start_all(&mut world);
         // A group that has started empty on the nodes with directories is durable, and needs them on the others too.
         if world.processes.values().any(|process| process.protocol.figures().is_protected) {
             world.hosts.directories = Directories::All;
