@@ -175,7 +175,7 @@ impl View {
     }
 
     /// Whether its participants must promise its epoch. That is so if any of them can outlive a restart, and if the view
-    /// starts a history. The first update of that history outranks all of earlier ones, even if it is never committed,
+    /// starts a history. The first update of that history outranks all earlier ones, even if it is never committed,
     /// so a majority must know that those have ended.
     pub fn needs_promises(&self) -> bool {
         self.keeping != Keeping::Memory || self.history() != self.base_version.history()
