@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::history::Callback;
 use super::world::{Delivery, World};
+use super::{finish, seed_range};
 use crate::{Error, Loss, Wait};
 
 /// Three replicas with some updates, in a simulation that permits the loss of updates. Also returns those updates.
@@ -186,36 +187,82 @@ fn updates_are_not_dropped_silently_because_a_restarted_replica_has_yet_to_recei
     assert_told_when_the_earlier_history_prevails(world, 2);
 }
 
-#[test]
-fn a_history_that_only_a_minority_has_entered_cannot_overrule_the_majority() {
-    let mut world = World::new(1, 5);
+/// Five nodes, of which node 0 has missed a loss. Its return begins a new history.
+fn with_a_stale_node(seed: u64) -> World {
+    let mut world = World::new(seed, 5);
     world.allows_loss = true;
     world.split(&[1, 2, 2, 2, 2]);
     world.wipe(&[1, 2, 3, 4]);
     assert!(world.update(1));
     world.allows_loss = false;
+    world
+}
 
-    // Node 0 has been in another history, so its return begins a new one. Only nodes 0 and 1 receive its report.
-    world.form_rings(vec![1; 5]);
-    let members = [1, 2, 3, 4, 0].map(|node| world.on(node));
-    for member in &members[..4] {
-        world.run(*member, usize::MAX, usize::MAX);
-        world.order(*member);
-    }
-    let minority = [world.on(0), world.on(1)];
-    world.submit(minority[1], vec![99, 0, 0, 0], 99, None);
+/// Submits an update on the first of these nodes, and lets only those receive what they send.
+fn update_among(world: &mut World, nodes: [u32; 2], value: u8) {
+    let minority = nodes.map(|node| world.on(node));
+    world.submit(minority[0], vec![value, 0, 0, 0], value.into(), None);
     for member in minority.repeat(5) {
         world.run(member, usize::MAX, usize::MAX);
         for message in std::mem::take(&mut world.process(member).sent) {
             world.deliver(&minority, &Delivery::Message(member, message));
         }
     }
+}
 
-    world.split(&[1, 1, 2, 2, 2]);
-    assert!(world.update(2));
-    let committed = world.processes[&world.on(2)].current.state.bytes.clone();
+fn assert_survives_a_merge(mut world: World, node: u32) {
+    let committed = world.processes[&world.on(node)].current.state.bytes.clone();
     world.split(&[1; 5]);
     assert!(world.histories().iter().all(|state| state.starts_with(&committed)));
+}
+
+#[test]
+fn a_history_that_only_a_minority_has_entered_cannot_overrule_the_majority() {
+    let mut world = with_a_stale_node(1);
+    world.form_rings(vec![1; 5]);
+    for member in [1, 2, 3, 4].map(|node| world.on(node)) {
+        world.run(member, usize::MAX, usize::MAX);
+        world.order(member);
+    }
+    // Only these two receive the report of node 0, which is the last.
+    update_among(&mut world, [1, 0], 99);
+    world.split(&[1, 1, 2, 2, 2]);
+    assert!(world.update(2));
+    assert_survives_a_merge(world, 2);
+}
+
+#[test]
+fn an_update_that_a_new_history_has_only_committed_outranks_an_uncommitted_one() {
+    let mut world = with_a_stale_node(1);
+    let before = world.succeeded.len();
+    update_among(&mut world, [3, 4], 98);
+    world.split(&[1, 1, 1, 2, 2]);
+    update_among(&mut world, [1, 0], 99);
+    assert_eq!(world.succeeded.len(), before);
+    world.split(&[1, 1, 2, 2, 2]);
+    assert!(world.processes[&world.on(2)].current.state.bytes.ends_with(&[98, 0, 0, 0]));
+    assert_survives_a_merge(world, 2);
+}
+
+#[test]
+fn no_partition_loses_an_update_while_a_stale_node_returns() {
+    for seed in seed_range() {
+        println!("seed {seed}");
+        let mut world = with_a_stale_node(seed);
+        for _ in 0..1500 {
+            let member = world.any();
+            match world.dice.below(200) {
+                0 | 1 => world.repartition(2),
+                2 => world.isolate(member),
+                3 => world.repartition(1),
+                4..=15 => world.call(member),
+                16..=105 => world.order(member),
+                _ => world.run(member, usize::MAX, usize::MAX),
+            }
+        }
+        world.repartition(1);
+        finish(&mut world);
+    }
 }
 
 #[test]

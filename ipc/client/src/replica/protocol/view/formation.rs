@@ -170,11 +170,21 @@ fn roster(
     let history = history(reports, if continues { Some(base_history) } else { None }, epoch);
     // A history yields to any copy with a later update until it has an update of its own (see `version`). That is right
     // after a loss. But a guaranteed view commits the updates of its base, so it must not yield.
-    let must_prevail = terms.is_guaranteed && keeping == Keeping::Directories && best.version.has_updates();
+    let must_prevail = terms.is_guaranteed && may_commit_updates(reports, best, keeping);
     let members = reports.iter().map(|(member, report)| report.id(*member)).collect();
     // The version does not fall even if the view continues an earlier log than a member has.
     let program = reports.values().map(|report| report.version.program).fold(0, u32::max);
     Roster { history, epoch, members, counts_as_update: must_prevail && history != base_history, program }
+}
+
+/// Whether a view may be the first to commit an update of its base, the log of `best`.
+fn may_commit_updates(reports: &Reports, best: &Report, keeping: Keeping) -> bool {
+    if keeping == Keeping::Directories {
+        return best.version.has_updates();
+    }
+    // All participants must compute the same first entry, and release 0.7.0 counts it only with directories.
+    let are_current = reports.values().all(|report| report.account.is_some());
+    are_current && best.applied().last_update() < best.version.last_update()
 }
 
 /// The lowest version that the programs of the voters have declared. Release 0.7.0 knows no versions.
