@@ -22,21 +22,31 @@ pub struct Success {
 impl World {
     /// Records the losses that a replica has reported since the last event.
     pub fn collect_losses(&mut self, member: Member) {
-        let process = self.processes.get_mut(&member).expect("a process");
-        for loss in process.losses.try_iter() {
+        let losses = Vec::from_iter(self.processes[&member].losses.try_iter());
+        for loss in losses {
             trace::record_text("loss", &[member.pid.into()], &loss);
-            // The first start is a loss too. If its history has ended without a committed update, a replica that has
-            // logged one cannot tell the next history from an earlier one that a wrong clock has let prevail.
-            let doubts_first_update = matches!(&loss, Loss::Restarts { from, .. } if self.first_history.is_some_and(|first| from.origin() != Some(first)));
-            if !self.allows_loss && doubts_first_update && process.current.state.bytes.is_empty() {
+            if !self.allows_loss && self.doubts_first_update(member, &loss) {
                 continue;
             }
             assert!(self.allows_loss, "a loss was reported although the faults permit none: {loss}");
+            let process = self.process(member);
             process.is_warned |= matches!(loss, Loss::Discards { .. });
             let nodes = BTreeSet::from_iter(process.protocol.members().map(|id| id.node));
             self.has_rivals |= self.nodelists.allows_rival(&nodes);
             self.losses.push((member, loss));
         }
+    }
+
+    /// Whether `loss` is the one needless report that cannot be avoided. If the group's first history has ended without a
+    /// committed update, a replica that has logged one cannot tell the next history from an earlier one that a wrong
+    /// clock has let prevail.
+    fn doubts_first_update(&self, member: Member, loss: &Loss) -> bool {
+        let Loss::Restarts { from, .. } = loss else { return false };
+        let Some(first) = self.first_history else { return false };
+        let has_applied = !self.processes[&member].current.state.bytes.is_empty();
+        let has_succeeded = self.succeeded.iter().any(|success| success.stamp.history == first);
+        let is_continued = from.origin() == Some(first);
+        !has_applied && !has_succeeded && !is_continued
     }
 
     /// Checks that equal versions mean equal states.

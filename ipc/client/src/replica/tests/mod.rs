@@ -21,6 +21,7 @@ mod older;
 mod operations;
 mod operator;
 mod recoveries;
+mod rivals;
 mod starts;
 mod trace;
 mod world;
