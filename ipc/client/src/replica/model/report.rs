@@ -66,6 +66,9 @@ pub struct Account {
     pub applied: Version,
     /// The charter of the log at the report's rank.
     pub charter: Option<Arc<Charter>>,
+    /// The last history of that log that began with a loss. It is `None` if the log has come from a file or from release
+    /// 0.7.0 since then.
+    pub last_restart: Option<u64>,
     /// `None` until the sender has been in a view with a charter.
     pub register: Option<Register>,
     /// Whether the log comes from a view in which the sender did not speak for its node.

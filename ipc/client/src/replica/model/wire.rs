@@ -284,6 +284,8 @@ fn account_bytes(account: Option<&Account>) -> Vec<u8> {
     put_option(&mut bytes, account.charter.as_deref(), Charter::put);
     put_option(&mut bytes, account.register.as_ref(), Register::put);
     put_u64s(&mut bytes, [account.is_bystander.into(), account.has_copies.into(), account.program.into()]);
+    // No history has the id 0.
+    put_u64s(&mut bytes, [account.last_restart.unwrap_or(0)]);
     bytes
 }
 
@@ -295,6 +297,7 @@ fn take_account(bytes: &mut &[u8]) -> Option<Account> {
         is_bystander: take_u64(bytes)? != 0,
         has_copies: take_u64(bytes)? != 0,
         program: take_u64(bytes)?.try_into().ok()?,
+        last_restart: Some(take_u64(bytes)?).filter(|history| *history != 0),
     })
 }
 

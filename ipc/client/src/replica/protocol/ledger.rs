@@ -26,9 +26,10 @@ pub struct Ledger {
     /// The log starts at the applied state, and includes `rank.position`.
     log: Log,
     rank: Rank,
-    /// The sets and the charter of the log at that position.
+    /// The sets, the charter and the last restart of the log at that position (see `Account`).
     sets: NodeSets,
     charter: Option<Arc<Charter>>,
+    last_restart: Option<u64>,
     /// Whether the log comes from a view in which this replica did not count.
     is_bystander: bool,
     register: Option<Register>,
@@ -58,6 +59,7 @@ impl Ledger {
             rank,
             sets: NodeSets::default(),
             charter: None,
+            last_restart: None,
             is_bystander: false,
             register: None,
             is_overruled: false,
@@ -134,11 +136,13 @@ impl Ledger {
                 self.rank = Rank { epoch: view.epoch(), position };
                 self.sets = tally.sets().clone();
                 self.charter = view.durable().map(|durable| Arc::clone(durable.charter()));
+                self.last_restart = view.last_restart();
             }
             None => {
                 self.rank = view.base();
                 self.sets = view.base_sets().clone();
                 self.charter = view.base_charter().cloned();
+                self.last_restart = view.base_restart();
             }
         }
     }
@@ -185,12 +189,17 @@ impl Ledger {
         self.charter.as_deref()
     }
 
+    pub fn last_restart(&self) -> Option<u64> {
+        self.last_restart
+    }
+
     /// `program` is the version that the application has declared.
     pub fn account(&self, program: u32) -> Account {
         Account {
             program,
             applied: self.log.start().clone(),
             charter: self.charter.clone(),
+            last_restart: self.last_restart,
             register: self.register.clone(),
             is_bystander: self.is_bystander,
             has_copies: self.directory.as_ref().is_some_and(|directory| directory.has_copies),

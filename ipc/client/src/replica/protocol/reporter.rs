@@ -18,11 +18,15 @@ pub struct Reporter {
     program: u32,
     last_epoch: Epoch,
     last_history: u64,
-    /// The rank and the version of that base.
-    witnessed: Option<(Rank, Version)>,
-    /// The last history that the replica has seen begin with a loss. No report has it.
-    restarted: Option<u64>,
+    witnessed: Option<Base>,
     waived: Option<BTreeSet<u32>>,
+}
+
+/// The base of a view.
+struct Base {
+    rank: Rank,
+    version: Version,
+    last_restart: Option<u64>,
 }
 
 impl Reporter {
@@ -36,7 +40,6 @@ impl Reporter {
             last_epoch,
             last_history: 0,
             witnessed: None,
-            restarted: None,
             waived: None,
         }
     }
@@ -73,12 +76,10 @@ impl Reporter {
     /// Records that the replica takes part in this view.
     pub fn on_view(&mut self, view: &View, me: Member) {
         self.waived = None;
+        let base = Base { rank: view.base(), version: view.base_version().clone(), last_restart: view.base_restart() };
         // Another replica of its node may go on to acknowledge more than the base has.
-        self.witnessed = if view.counts(me) { Some((view.base(), view.base_version().clone())) } else { None };
+        self.witnessed = if view.counts(me) { Some(base) } else { None };
         self.last_history = view.history();
-        if view.shared_loss().is_some() {
-            self.restarted = Some(view.history());
-        }
         self.use_up_epoch(view.epoch());
     }
 
@@ -100,18 +101,19 @@ impl Reporter {
     /// The loss that only this replica knows of, if `view` may lack updates for which its report has vouched. Those are
     /// the updates of its log, and of the base of its last view.
     pub fn foreign_loss(&self, view: &View, ledger: &Ledger) -> Option<Loss> {
-        let mut vouched = vec![ledger.log().version(ledger.rank_to_report().position.index)];
-        if let Some((_, base)) = &self.witnessed {
-            vouched.push(base.clone());
+        let logged = ledger.log().version(ledger.rank_to_report().position.index);
+        if let Some(loss) = view.foreign_loss(&logged, ledger.last_restart()) {
+            return Some(loss);
         }
-        view.foreign_loss(&vouched, self.restarted)
+        let base = self.witnessed.as_ref()?;
+        view.foreign_loss(&base.version, base.last_restart)
     }
 
     pub fn report(&self, ledger: &Ledger, cluster: &Cluster) -> Report {
         let rank = ledger.rank_to_report();
         Report {
             rank,
-            witnessed: self.witnessed.as_ref().map(|(rank, _)| *rank),
+            witnessed: self.witnessed.as_ref().map(|base| base.rank),
             nodes: cluster.nodes,
             incarnation: self.incarnation,
             started: self.started,

@@ -380,6 +380,7 @@ fn different_uncommitted_updates_on_a_majority_of_the_nodes_are_no_branch() {
             register: None,
             is_bystander: false,
             has_copies: false,
+            last_restart: Some(7),
             program: 0,
         };
         let report = Report {

@@ -37,54 +37,94 @@ fn beside_a_later_clock(nodes: u32, start: Start) -> World {
     world
 }
 
-/// Joins the remaining nodes, and checks that the state of the last prevails, and that `witness` is told of the loss.
-fn assert_told_when_the_earlier_history_prevails(mut world: World, witness: u32) {
-    let own = &world.processes[&world.on(witness)].current.state.bytes;
-    assert!(world.applied.starts_with(own), "the witness has applied nothing of the later history");
+/// Lets an update of node 0 succeed, and ends that node before the `followers` learn that the update is committed.
+fn end_writer_after_its_update(world: &mut World, followers: &[u32]) {
+    let writer = world.on(0);
+    let before = world.succeeded.len();
+    world.submit(writer, vec![9, 0, 0, 0], 9, None);
+    world.run(writer, usize::MAX, usize::MAX);
+    world.order(writer);
+    for node in followers {
+        let follower = world.on(*node);
+        world.run(follower, usize::MAX, usize::MAX);
+        world.carry_notes();
+        world.order(follower);
+    }
+    world.run(writer, usize::MAX, usize::MAX);
+    assert_eq!(world.succeeded.len(), before + 1);
+    world.end(0);
+}
+
+/// Joins the remaining nodes, and checks that the state of the last prevails, and that the `witnesses` are told of the loss.
+fn assert_told_when_the_earlier_history_prevails(mut world: World, witnesses: &[u32]) {
     let nodes = world.nodes();
     let earlier = world.processes[&world.on(nodes as u32 - 1)].current.state.bytes.clone();
+    for witness in witnesses {
+        let own = &world.processes[&world.on(*witness)].current.state.bytes;
+        assert!(earlier.starts_with(own), "the witness has applied nothing of the later history");
+    }
     let before = world.losses.len();
     world.split(&vec![1; nodes]);
     assert_eq!(world.histories(), [&earlier[..]].into());
-    let losses = &world.losses[before..];
-    assert!(matches!(losses, [(member, Loss::Restarts { absent: 1, .. })] if member.node == witness), "{losses:?}");
+    let mut told = Vec::new();
+    for (member, loss) in &world.losses[before..] {
+        assert!(matches!(loss, Loss::Restarts { absent: 1, .. }), "{loss:?}");
+        told.push(member.node);
+    }
+    told.sort_unstable();
+    assert_eq!(told, witnesses);
 }
 
 #[test]
 fn an_acknowledged_update_is_not_dropped_silently_because_the_replica_has_yet_to_apply_it() {
     for start in [Start::Empty, Start::FromEarlierHistory] {
         let mut world = beside_a_later_clock(3, start);
-        let (writer, follower) = (world.on(0), world.on(1));
-        let before = world.succeeded.len();
-        world.submit(writer, vec![9, 0, 0, 0], 9, None);
-        world.run(writer, usize::MAX, usize::MAX);
-        world.order(writer);
-        world.run(follower, usize::MAX, usize::MAX);
-        world.carry_notes();
-        world.order(follower);
-        // The writer ends before the follower learns that the update is committed.
-        world.run(writer, usize::MAX, usize::MAX);
-        assert_eq!(world.succeeded.len(), before + 1);
-        world.end(0);
-        assert_told_when_the_earlier_history_prevails(world, 1);
+        end_writer_after_its_update(&mut world, &[1]);
+        assert_told_when_the_earlier_history_prevails(world, &[1]);
     }
 }
 
 #[test]
 fn updates_are_not_dropped_silently_because_a_restarted_replica_has_yet_to_receive_them() {
-    let mut world = beside_a_later_clock(4, Start::Empty);
-    assert!(world.update(0));
-    world.restart(2);
-    // The new replica enters a view, whose other members end before it has a snapshot.
-    let members = [0, 1, 2].map(|node| world.on(node));
-    for member in members {
-        world.run(member, usize::MAX, usize::MAX);
-        world.order(member);
+    for start in [Start::Empty, Start::FromEarlierHistory] {
+        let mut world = beside_a_later_clock(4, start);
+        assert!(world.update(0));
+        world.restart(2);
+        // The new replica enters a view, whose other members end before it has a snapshot.
+        let members = [0, 1, 2].map(|node| world.on(node));
+        for member in members {
+            world.run(member, usize::MAX, usize::MAX);
+            world.order(member);
+        }
+        world.run(members[2], usize::MAX, usize::MAX);
+        world.end(0);
+        world.restart(1);
+        assert_told_when_the_earlier_history_prevails(world, &[2]);
     }
-    world.run(members[2], usize::MAX, usize::MAX);
-    world.end(0);
-    world.restart(1);
-    assert_told_when_the_earlier_history_prevails(world, 2);
+}
+
+#[test]
+fn an_update_is_not_dropped_silently_because_its_history_took_over_from_another_without_a_loss() {
+    let mut world = World::new(1, 5);
+    assert!(world.update(0));
+    world.allows_loss = true;
+    for node in 0..5 {
+        world.save(world.on(node));
+    }
+    // Node 3 stays in the first history, and node 4 in the second, which has the latest clock.
+    world.split(&[1, 1, 1, 2, 1]);
+    world.wipe(&[0, 1, 2, 4]);
+    assert!(world.update(0));
+    world.split(&[1, 1, 1, 2, 3]);
+    world.wipe(&[0, 1, 2]);
+    world.settle();
+    let history = |world: &World, node| world.processes[&world.on(node)].current.version.history();
+    let third = history(&world, 0);
+    world.split(&[1, 1, 1, 1, 2]);
+    assert!(third < history(&world, 0) && history(&world, 0) < history(&world, 4));
+    world.split(&[1, 1, 1, 2, 3]);
+    end_writer_after_its_update(&mut world, &[1, 2]);
+    assert_told_when_the_earlier_history_prevails(world, &[1, 2]);
 }
 
 /// Five nodes, of which node 0 has missed a loss. Its return begins a new history.

@@ -76,6 +76,7 @@ impl View {
             base: best.rank,
             base_version: best.version.clone(),
             base_charter: best.charter().cloned(),
+            base_restart: best.account.as_ref().and_then(|account| account.last_restart),
             committed: best.account.as_ref().map_or(0, |account| account.applied.position.index),
             roster: Arc::new(roster),
             left_out: admission.left_out.clone(),

@@ -53,6 +53,8 @@ pub struct View {
     base: Rank,
     base_version: Version,
     base_charter: Option<Arc<Charter>>,
+    /// The last history of the base that began with a loss, if the donor knows it.
+    base_restart: Option<u64>,
     /// An index up to which the base is known to be committed.
     committed: u64,
     /// Its epoch and its history, as its first entry has them.
@@ -135,6 +137,18 @@ impl View {
 
     pub fn base_charter(&self) -> Option<&Arc<Charter>> {
         self.base_charter.as_ref()
+    }
+
+    pub fn base_restart(&self) -> Option<u64> {
+        self.base_restart
+    }
+
+    /// The last history of its own log that began with a loss, if that is known.
+    pub fn last_restart(&self) -> Option<u64> {
+        if self.terms.is_guaranteed {
+            return self.base_restart;
+        }
+        Some(self.history())
     }
 
     pub fn epoch(&self) -> Epoch {
@@ -221,25 +235,26 @@ impl View {
         Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent }
     }
 
-    /// The possible loss that only a participant with these `vouched` versions knows of. `restarted` is the last history
-    /// that it has seen begin with a loss.
+    /// The possible loss that only a participant knows of which has vouched for `version`. `last_restart` is the last
+    /// history of that version that began with a loss.
     ///
     /// A history that began with a loss has never met the one that it replaces, which can prevail if clocks differ. The
     /// guarantee of that view does not cover the updates of the later history. They may have succeeded although this
-    /// participant has not applied them, and it may be the only one left that knows of them. A base with a charter is
+    /// participant has not applied them, and it may be the only one left that knows of them. But if the two logs have
+    /// parted since `last_restart`, the base lacks only entries that were never committed. A base with a charter is
     /// chosen without clocks (see `lineage`).
-    pub fn foreign_loss(&self, vouched: &[Version], restarted: Option<u64>) -> Option<Loss> {
-        if self.base_charter.is_some() {
+    pub fn foreign_loss(&self, version: &Version, last_restart: Option<u64>) -> Option<Loss> {
+        if self.base_charter.is_some() || !version.has_real_updates() || self.base_version.descends_from(version) {
             return None;
         }
-        for version in vouched {
-            let began_with_loss =
-                version.origin() != self.base_version.origin() || Some(version.history()) == restarted;
-            if began_with_loss && version.has_real_updates() && !self.base_version.descends_from(version) {
-                return Some(self.restart());
-            }
+        let is_related = match last_restart {
+            Some(history) => self.base_version.shares_history_since(version, history),
+            None => self.base_version.origin() == version.origin(),
+        };
+        if is_related {
+            return None;
         }
-        None
+        Some(self.restart())
     }
 
     /// The loss of updates that a participant suffers when a snapshot replaces its `own` state, if it loses any.
