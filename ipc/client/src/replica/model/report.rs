@@ -66,9 +66,6 @@ pub struct Account {
     pub applied: Version,
     /// The charter of the log at the report's rank.
     pub charter: Option<Arc<Charter>>,
-    /// The last history of that log that began with a loss. It is `None` if the log has come from a file or from release
-    /// 0.7.0 since then.
-    pub last_restart: Option<u64>,
     /// `None` until the sender has been in a view with a charter.
     pub register: Option<Register>,
     /// Whether the log comes from a view in which the sender did not speak for its node.
@@ -77,6 +74,8 @@ pub struct Account {
     pub has_copies: bool,
     /// The program version that its application has declared.
     pub program: u32,
+    /// The last history of the log that began with a loss. Neither a file nor release 0.7.0 records it, so it can be unknown.
+    pub last_restart: Option<u64>,
 }
 
 /// The highest numbers in some reports. A view derives its epoch and any new history id from them.
@@ -198,6 +197,7 @@ impl Report {
             account.applied = self.version.clone();
             account.charter = None;
             account.register = None;
+            account.last_restart = None;
         }
     }
 

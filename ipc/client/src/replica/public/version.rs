@@ -247,12 +247,6 @@ impl Version {
         self.tips().any(|tip| tip.history == other.last_written().history)
     }
 
-    /// Whether both versions have passed through the history `first` or through the same later one.
-    pub(crate) fn shares_history_since(&self, other: &Version, first: u64) -> bool {
-        let mut recent = other.tips().filter(|tip| tip.history >= first);
-        recent.any(|theirs| self.tips().any(|own| own.history == theirs.history))
-    }
-
     fn tips(&self) -> impl Iterator<Item = &Tip> {
         self.ancestors.iter().chain([&self.tip])
     }
@@ -369,13 +363,6 @@ mod tests {
         let unknown = Version::at(Position { index: 9, digest: 1 });
         assert_eq!([&trunk, &branch, &unknown, &sibling].map(|it| branch.descends_from(it)), [true, true, true, false]);
         assert!(view(&unknown, 5, 4, &[4]).descends_from(&sibling));
-    }
-
-    #[test]
-    fn two_branches_share_only_the_histories_up_to_their_branch_point() {
-        let trunk = view(&view(&initial(), 2, 4, &[1]), 3, 8, &[2]);
-        let (branch, sibling) = (view(&trunk, 4, 12, &[3]), view(&trunk, 5, 12, &[4]));
-        assert_eq!([2, 3, 4].map(|first| branch.shares_history_since(&sibling, first)), [true, true, false]);
     }
 
     #[test]

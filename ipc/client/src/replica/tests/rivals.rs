@@ -185,6 +185,25 @@ fn an_update_that_a_new_history_has_only_committed_outranks_an_uncommitted_one()
 }
 
 #[test]
+fn an_uncommitted_update_is_dropped_without_a_report_if_no_loss_has_parted_the_histories() {
+    let mut world = World::new(1, 5);
+    assert!(world.update(0));
+    for node in 0..5 {
+        world.save(world.on(node));
+    }
+    world.allows_loss = true;
+    world.split(&[1, 2, 2, 2, 2]);
+    world.wipe(&[1, 2, 3, 4]);
+    world.settle();
+    world.allows_loss = false;
+    world.split(&[1, 1, 1, 2, 2]);
+    update_among(&mut world, [1, 0], 99);
+    world.split(&[1, 1, 2, 2, 2]);
+    assert!(world.update(2));
+    assert_survives_a_merge(world, 2);
+}
+
+#[test]
 fn no_partition_loses_an_update_while_a_stale_node_returns() {
     for seed in seed_range() {
         println!("seed {seed}");

@@ -76,7 +76,7 @@ impl View {
             base: best.rank,
             base_version: best.version.clone(),
             base_charter: best.charter().cloned(),
-            base_restart: best.account.as_ref().and_then(|account| account.last_restart),
+            base_restart: last_restart(reports, best),
             committed: best.account.as_ref().map_or(0, |account| account.applied.position.index),
             roster: Arc::new(roster),
             left_out: admission.left_out.clone(),
@@ -129,6 +129,12 @@ fn is_overruled(report: &Report, base: &Report) -> bool {
         return !base.version.began_with_initial_state();
     }
     !base.has_updates_of(report, applied)
+}
+
+/// The last history of the log of `best` that began with a loss. It is the same for all logs of one history.
+fn last_restart(reports: &Reports, best: &Report) -> Option<u64> {
+    let mut of_history = reports.values().filter(|report| report.version.history() == best.version.history());
+    of_history.find_map(|report| report.account.as_ref()?.last_restart)
 }
 
 /// Keeps a group from starting empty while files that were set aside show that it had data.

@@ -53,7 +53,7 @@ pub struct View {
     base: Rank,
     base_version: Version,
     base_charter: Option<Arc<Charter>>,
-    /// The last history of the base that began with a loss, if the donor knows it.
+    /// The last history of the base that began with a loss, if a participant knows it.
     base_restart: Option<u64>,
     /// An index up to which the base is known to be committed.
     committed: u64,
@@ -240,16 +240,16 @@ impl View {
     ///
     /// A history that began with a loss has never met the one that it replaces, which can prevail if clocks differ. The
     /// guarantee of that view does not cover the updates of the later history. They may have succeeded although this
-    /// participant has not applied them, and it may be the only one left that knows of them. But if the two logs have
-    /// parted since `last_restart`, the base lacks only entries that were never committed. A base with a charter is
-    /// chosen without clocks (see `lineage`).
+    /// participant has not applied them, and it may be the only one left that knows of them. But if both logs have the
+    /// same last restart, only guaranteed views have parted them, and those drop only uncommitted entries. A base with a
+    /// charter is chosen without clocks (see `lineage`).
     pub fn foreign_loss(&self, version: &Version, last_restart: Option<u64>) -> Option<Loss> {
         if self.base_charter.is_some() || !version.has_real_updates() || self.base_version.descends_from(version) {
             return None;
         }
-        let is_related = match last_restart {
-            Some(history) => self.base_version.shares_history_since(version, history),
-            None => self.base_version.origin() == version.origin(),
+        let is_related = match (self.base_restart, last_restart) {
+            (Some(of_base), Some(own)) => of_base == own,
+            _ => self.base_version.origin() == version.origin(),
         };
         if is_related {
             return None;
