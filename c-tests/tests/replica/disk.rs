@@ -71,7 +71,8 @@ impl<'a> Disks<'a> {
         }
         for node in self.lab.nodes() {
             let mut witness = File::options().write(true).open(node.path(WITNESS)).expect("the synced file");
-            witness.write_all(b"overwritten").expect("a write");
+            // The length stays the same, because a program's sync may still be in progress, and would commit a new one.
+            witness.write_all(b"erased").expect("a write");
             drop(witness);
             node.program(&self.cutter).arg(MOUNT_POINT).arg(self.image(node)).run().expect_success();
             node.kill();
