@@ -235,8 +235,8 @@ impl View {
         Loss::Restarts { from: self.base_version.clone(), absent: self.terms.absent }
     }
 
-    /// The possible loss that only a participant knows of which has vouched for `version`. `last_restart` is the last
-    /// history of that version that began with a loss.
+    /// The loss that a participant must report if it has vouched for `version`, and the base may lack updates of it.
+    /// The `last_restart` of a log is the last of its histories that began with a loss.
     ///
     /// A history that began with a loss has never met the one that it replaces, which can prevail if clocks differ. The
     /// guarantee of that view does not cover the updates of the later history. They may have succeeded although this
